@@ -2,35 +2,18 @@
 #include "common/wire/fdpass.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-#include "common/base/clock.h"
 #include "common/wire/endpoint.h"
 
-#define FDPASS_BACKLOG          8
-#define FDPASS_BYTE             'F'
-#define FDPASS_CONNECT_PAUSE_MS 5 /* a full backlog cannot be waited for with poll(2) */
+#define FDPASS_BYTE 'F'
 
 union fd_control {
 	char bytes[CMSG_SPACE(sizeof(int))]; /* room for one: the kernel closes what does not fit */
 	struct cmsghdr align;
 };
-
-/* Opens a non-blocking socket, and fills in the address of path. */
-static enum db_err open_socket(int *sock, struct sockaddr_un *addr, const char *path, struct errmsg *em)
-{
-	*addr = (struct sockaddr_un){.sun_family = AF_UNIX};
-	if (path[0] == '\0' || strlen(path) >= sizeof(addr->sun_path))
-		return errmsg_set(em, DB_INVALID, "\"%s\" is no possible name of a Unix socket", path);
-	memcpy(addr->sun_path, path, strlen(path) + 1);
-	*sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	return *sock < 0 ? errmsg_errno(em, errno, "cannot create a Unix socket") : DB_OK;
-}
 
 static enum db_err check_peer(int sock, struct ucred *peer, struct errmsg *em)
 {
@@ -46,19 +29,13 @@ static enum db_err check_peer(int sock, struct ucred *peer, struct errmsg *em)
 
 enum db_err fdpass_listen(const char *path, int *listen_fd, struct errmsg *em)
 {
-	struct sockaddr_un addr;
-	int sock = -1;
-	enum db_err err = open_socket(&sock, &addr, path, em);
+	struct endpoint at;
+	enum db_err err = endpoint_file(&at, path, em);
 
+	*listen_fd = -1;
 	if (err == DB_OK && unlink(path) != 0 && errno != ENOENT)
 		err = errmsg_errno(em, errno, "cannot replace \"%s\"", path);
-	if (err == DB_OK && (endpoint_bind(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0 ||
-			     chmod(path, 0600) != 0 || listen(sock, FDPASS_BACKLOG) != 0))
-		err = errmsg_errno(em, errno, "cannot listen at \"%s\"", path);
-	if (err != DB_OK && sock >= 0)
-		close(sock);
-	*listen_fd = err == DB_OK ? sock : -1;
-	return err;
+	return err == DB_OK ? endpoint_listen(listen_fd, &at, path, em) : err;
 }
 
 static enum db_err send_fd(int sock, int fd, struct errmsg *em)
@@ -98,47 +75,31 @@ enum db_err fdpass_accept_and_send(int listen_fd, int fd, struct errmsg *em)
 	return err;
 }
 
-/* Connects before deadline_ms; the socket is non-blocking. */
-static enum db_err connect_to(const char *path, uint64_t deadline_ms, int *sock, struct ucred *peer, struct errmsg *em)
+/* The connect and the receive each wait for timeout_ms at most. */
+static enum db_err connect_to(const char *path, uint64_t timeout_ms, int *sock, struct ucred *peer, struct errmsg *em)
 {
-	struct sockaddr_un addr;
-	enum db_err err = open_socket(sock, &addr, path, em);
+	const struct timeval limit = {(time_t)(timeout_ms / 1000), (suseconds_t)(timeout_ms % 1000 * 1000)};
+	struct endpoint to;
+	enum db_err err = endpoint_file(&to, path, em);
 
 	if (err != DB_OK)
 		return err;
-	while (err == DB_OK && connect(*sock, (struct sockaddr *)&addr, sizeof(addr)) != 0) {
-		if (errno == ECONNREFUSED)
-			err = errmsg_set(em, DB_UNAVAILABLE, "nobody listens at \"%s\"", path);
-		else if (errno != EAGAIN && errno != EINTR)
-			err = errmsg_errno(em, errno, "cannot connect to \"%s\"", path);
-		else if (clock_mono_ms() >= deadline_ms)
-			err = errmsg_set(em, DB_TIMEOUT, "\"%s\": too many wait there", path);
-		else
-			poll(NULL, 0, FDPASS_CONNECT_PAUSE_MS);
-	}
-	if (err == DB_OK)
+	*sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | (timeout_ms == 0 ? SOCK_NONBLOCK : 0), 0);
+	if (*sock < 0)
+		return errmsg_errno(em, errno, "cannot create a Unix socket");
+	if (setsockopt(*sock, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0 &&
+	    setsockopt(*sock, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) == 0 &&
+	    TEMP_FAILURE_RETRY(connect(*sock, (const struct sockaddr *)&to.at, to.len)) == 0)
 		err = check_peer(*sock, peer, em);
+	else if (errno == ECONNREFUSED)
+		err = errmsg_set(em, DB_UNAVAILABLE, "nobody listens at \"%s\"", path);
+	else if (errno == EAGAIN)
+		err = errmsg_set(em, DB_TIMEOUT, "\"%s\": too many wait there", path);
+	else
+		err = errmsg_errno(em, errno, "cannot connect to \"%s\"", path);
 	if (err != DB_OK)
 		close(*sock);
 	return err;
-}
-
-/* Waits until the socket is readable. */
-static enum db_err await_answer(int sock, uint64_t deadline_ms, struct errmsg *em)
-{
-	struct pollfd pfd = {.fd = sock, .events = POLLIN};
-
-	for (;;) {
-		uint64_t now_ms = clock_mono_ms();
-		int n = now_ms >= deadline_ms ? 0 : poll(&pfd, 1, (int)(deadline_ms - now_ms));
-
-		if (n > 0)
-			return DB_OK;
-		if (n == 0)
-			return errmsg_set(em, DB_TIMEOUT, "no descriptor was handed over in time");
-		if (errno != EINTR)
-			return errmsg_errno(em, errno, "cannot wait for the descriptor");
-	}
 }
 
 static enum db_err receive_fd(int sock, int *fd, struct errmsg *em)
@@ -151,7 +112,9 @@ static enum db_err receive_fd(int sock, int *fd, struct errmsg *em)
 	struct cmsghdr *cmsg;
 	ssize_t n;
 
-	n = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC);
+	n = TEMP_FAILURE_RETRY(recvmsg(sock, &msg, MSG_CMSG_CLOEXEC));
+	if (n < 0 && errno == EAGAIN)
+		return errmsg_set(em, DB_TIMEOUT, "no descriptor was handed over in time");
 	if (n < 0)
 		return errmsg_errno(em, errno, "cannot receive the descriptor");
 	cmsg = CMSG_FIRSTHDR(&msg);
@@ -169,17 +132,14 @@ static enum db_err receive_fd(int sock, int *fd, struct errmsg *em)
 
 enum db_err fdpass_fetch(const char *path, int *fd, uint64_t timeout_ms, struct errmsg *em)
 {
-	uint64_t deadline_ms = clock_mono_ms() + timeout_ms;
 	enum db_err err;
 	int sock = -1;
 
 	*fd = -1;
-	err = connect_to(path, deadline_ms, &sock, &(struct ucred){0}, em);
+	err = connect_to(path, timeout_ms, &sock, &(struct ucred){0}, em);
 	if (err != DB_OK)
 		return err;
-	err = await_answer(sock, deadline_ms, em);
-	if (err == DB_OK)
-		err = receive_fd(sock, fd, em);
+	err = receive_fd(sock, fd, em);
 	close(sock);
 	return err == DB_OK ? DB_OK : errmsg_context(em, "\"%s\"", path);
 }

@@ -35,25 +35,6 @@ static enum db_err bind_endpoint(int *fd, const struct cluster_config *config, s
 	return err == DB_BUSY ? errmsg_context(em, "the endpoint (settings \"bind\" and \"http_port\")") : err;
 }
 
-static bool same_address(const struct sockaddr_storage *have, const struct sockaddr *want)
-{
-	if (have->ss_family != want->sa_family)
-		return false;
-	if (want->sa_family == AF_INET) {
-		const struct sockaddr_in *a = (const struct sockaddr_in *)have;
-		const struct sockaddr_in *b = (const struct sockaddr_in *)want;
-
-		return a->sin_port == b->sin_port && a->sin_addr.s_addr == b->sin_addr.s_addr;
-	}
-	if (want->sa_family == AF_INET6) {
-		const struct sockaddr_in6 *a = (const struct sockaddr_in6 *)have;
-		const struct sockaddr_in6 *b = (const struct sockaddr_in6 *)want;
-
-		return a->sin6_port == b->sin6_port && memcmp(&a->sin6_addr, &b->sin6_addr, sizeof(a->sin6_addr)) == 0;
-	}
-	return false;
-}
-
 enum db_err endpoint_check(int fd, const struct cluster_config *config, struct errmsg *em)
 {
 	char address[CONFIG_ADDRESS_MAX];
@@ -73,7 +54,7 @@ enum db_err endpoint_check(int fd, const struct cluster_config *config, struct e
 	if (err != DB_OK)
 		return err;
 	for (ai = list; ai != NULL; ai = ai->ai_next)
-		if (same_address(&have, ai->ai_addr))
+		if (ai->ai_addrlen == len && memcmp(&have, ai->ai_addr, len) == 0)
 			break;
 	freeaddrinfo(list);
 	config_address(config, config->http_port, address);
@@ -165,17 +146,13 @@ static enum db_err bind_patiently(int *fd, const struct cluster_config *config, 
 static void end_nodes(const struct members *members, struct process nodes[CONFIG_NODES_MAX])
 {
 	struct errmsg em = {0};
-	struct pollfd end = {.events = POLLIN};
 	unsigned n;
 
 	for (n = 0; n < CONFIG_NODES_MAX; n++)
 		if (process_signal(&nodes[n], SIGKILL, &em) != DB_OK)
 			log_error("%s", em.text);
 	for (n = 0; n < CONFIG_NODES_MAX; n++) {
-		end.fd = nodes[n].pidfd;
-		if (end.fd < 0)
-			continue;
-		if (poll(&end, 1, HANG_MS) != 1)
+		if (!process_await(&nodes[n], clock_mono_ms() + HANG_MS))
 			log_error("node%u (pid %d) was killed and has not ended", members_number(members, n),
 				  (int)nodes[n].pid);
 		process_close(&nodes[n]);
