@@ -12,6 +12,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
+#include "common/file/dirs.h"
+#include "common/file/stamp.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/positions_file.h"
@@ -35,7 +37,7 @@ struct housekeeping {
 	bool failing;                       /* run/no-master could not be written, which was logged */
 	char told[CLUSTER_REASON_MAX];      /* the text in run/no-master; empty: there is no such file */
 	unsigned numbers[CLUSTER_NODES_MAX]; /* of the nodes that stamps and noted describe */
-	uint64_t stamps[CLUSTER_NODES_MAX]; /* of the salvage directories */
+	struct file_stamp stamps[CLUSTER_NODES_MAX]; /* of the salvage directories */
 	char noted[CLUSTER_NODES_MAX][160]; /* the newest salvage file that the timeline knows */
 };
 
@@ -62,15 +64,15 @@ static void tell_reason(struct housekeeping *h, const char *reason)
 
 /* ---- salvaged tails */
 
-static void note_file(struct housekeeping *h, unsigned n, const struct salvage_file *f)
+static void note_file(struct housekeeping *h, unsigned n, const struct json *file)
 {
 	struct timeline_note note = timeline_note_of(TIMELINE_SALVAGE);
 	char what[200];
 	char text[CLUSTER_TEXT_MAX + 200];
 
-	salvage_describe(f, what, sizeof(what));
-	snprintf(text, sizeof(text), "%.159s: %s", f->path, what);
-	note.last.lsn = f->last_lsn;
+	salvage_describe(file, what, sizeof(what));
+	snprintf(text, sizeof(text), "%.159s: %s", h->noted[n], what);
+	note.last.lsn = (uint64_t)json_get_int(file, "last_lsn");
 	timeline_append(&h->env->timeline, &note, h->numbers[n], text);
 	log_warn("node%u had records that the cluster lacks: %s", h->numbers[n], text);
 }
@@ -78,39 +80,32 @@ static void note_file(struct housekeeping *h, unsigned n, const struct salvage_f
 /* File names begin with the time, so a new file sorts behind the last one noted. */
 static void look_at_salvage(struct housekeeping *h, unsigned n, bool tell)
 {
-	struct salvage_files files;
+	struct json *files = json_new_array();
 	struct errmsg em = {0};
-	size_t i;
 
-	if (salvage_list(&files, h->numbers[n], &em) != DB_OK) {
+	if (salvage_list(files, h->numbers[n], &em) != DB_OK)
 		log_error("salvaged tails of node%u: %s", h->numbers[n], em.text);
-		return;
-	}
-	for (i = 0; i < files.count; i++) {
-		if (strcmp(files.items[i].path, h->noted[n]) <= 0)
+	for (const struct json *file = json_first(files); file != NULL; file = json_next(file)) {
+		if (strcmp(json_get_string_or(file, "changes", ""), h->noted[n]) <= 0)
 			continue;
-		memcpy(h->noted[n], files.items[i].path, sizeof(h->noted[n]));
+		snprintf(h->noted[n], sizeof(h->noted[n]), "%s", json_get_string(file, "changes"));
 		if (tell)
-			note_file(h, n, &files.items[i]);
+			note_file(h, n, file);
 	}
+	json_free(files);
 }
 
 static void watch_salvage(struct housekeeping *h)
 {
-	uint64_t stamp;
 	unsigned n;
 
 	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
 		if (h->numbers[n] != cluster_number(h->env->cluster, n))
 			h->noted[n][0] = '\0';
 		h->numbers[n] = cluster_number(h->env->cluster, n);
-		if (!cluster_node_is_present(h->env->cluster, n))
-			continue;
-		stamp = salvage_stamp(h->numbers[n]);
-		if (stamp == h->stamps[n])
-			continue;
-		h->stamps[n] = stamp;
-		look_at_salvage(h, n, true);
+		if (cluster_node_is_present(h->env->cluster, n) &&
+		    file_stamp_update(&h->stamps[n], dirs_path(SALVAGE_DIR, h->numbers[n]).text))
+			look_at_salvage(h, n, true);
 	}
 }
 

@@ -48,16 +48,17 @@ static void add_text(struct json *to, const char *key, const char *text)
 /* The change files that a node left; null when they cannot be listed. */
 static void add_salvage(struct json *to, unsigned number)
 {
-	struct salvage_files files;
-	struct json *list;
+	struct json *files = json_new_array();
 
-	if (salvage_list(&files, number, &(struct errmsg){0}) != DB_OK) {
+	if (salvage_list(files, number, NULL) == DB_OK) {
+		struct json *paths = json_add(to, "salvage", json_new_array());
+
+		for (const struct json *file = json_first(files); file != NULL; file = json_next(file))
+			json_add_string(paths, NULL, json_get_string(file, "changes"));
+	} else {
 		json_add_null(to, "salvage");
-		return;
 	}
-	list = json_add(to, "salvage", json_new_array());
-	for (size_t i = 0; i < files.count; i++)
-		json_add_string(list, NULL, files.items[i].path);
+	json_free(files);
 }
 
 /* How far a replica has caught up; null: it has. */
