@@ -56,13 +56,13 @@ static void put_table(struct buf *b, const struct json *rows, const struct colum
 				   i + 1 < count ? "  " : "\n");
 }
 
-static void put_host_of_master(struct buf *b, const struct json *json)
+const struct json *status_find_node(const struct json *status, const char *id)
 {
-	const char *master = json_get_string(json, "master");
+	const struct json *node = json_first(json_get(status, "nodes"));
 
-	for (const struct json *v = json_first(json_get(json, "nodes")); v != NULL && master != NULL; v = json_next(v))
-		if (json_string_is(v, "id", master))
-			buf_printf(b, "the master runs on host %s\n", json_get_string_or(v, "host", "-"));
+	while (node != NULL && !json_string_is(node, "id", id))
+		node = json_next(node);
+	return node;
 }
 
 /* Scripts read this line by position, also from its end, so it gets no new field. */
@@ -177,7 +177,8 @@ enum db_err status_text_put(struct buf *b, const struct json *json, struct errms
 	put_table(b, nodes, columns, COLUMNS);
 	if (json_count(json_get(json, "hosts")) > 1) {
 		buf_printf(b, "as seen from host %s\n", json_get_string_or(json, "host", "-"));
-		put_host_of_master(b, json);
+		if ((node = status_find_node(json, json_get_string(json, "master"))) != NULL)
+			buf_printf(b, "the master runs on host %s\n", json_get_string_or(node, "host", "-"));
 	}
 	put_round_trips(b, json);
 	for (node = json_first(nodes); node != NULL; node = json_next(node))

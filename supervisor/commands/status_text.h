@@ -11,6 +11,8 @@
 #include "common/base/err.h"
 #include "common/json/json.h"
 
+const struct json *status_find_node(const struct json *status, const char *id); /* or NULL */
+
 /* DB_INVALID: json is no such answer. */
 enum db_err status_text_put(struct buf *b, const struct json *json, struct errmsg *em);
 enum db_err replicas_text_put(struct buf *b, const struct json *json, struct errmsg *em);
