@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/hex.h"
+#include "common/file/lock.h"
 #include "common/file/textfile.h"
 #include "common/file/write_all.h"
 #include "common/json/json.h"
@@ -144,18 +144,10 @@ static enum db_err check_free(const char *path, struct errmsg *em)
 	return DB_OK;
 }
 
-/* Until the lock is taken, another writer may still rename the file to FILE, or remove it. */
-static bool lock_partial(int fd, const char *partial)
-{
-	struct stat opened, named;
-
-	return flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &opened) == 0 && stat(partial, &named) == 0 &&
-	       opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
-}
-
 enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em)
 {
 	const struct dirs_path partial = dirs_path("%s.partial", path);
+	enum db_err err;
 	int fd;
 
 	*out = NULL;
@@ -163,13 +155,11 @@ enum db_err backup_writer_create(struct backup_writer **out, const char *path, b
 		return DB_EXISTS;
 	if (path[0] == '\0' || strlen(path) >= PATH_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not a valid file name", path);
-	fd = open(partial.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return errmsg_errno(em, errno, "cannot create \"%s\"", partial.text);
-	if (!lock_partial(fd, partial.text)) {
-		close(fd); /* the file is not ours to remove */
-		return errmsg_set(em, DB_BUSY, "\"%s\" is being written by another process", partial.text);
-	}
+	err = file_lock(&fd, partial.text, O_WRONLY | O_CREAT, LOCK_EX | LOCK_NB, em);
+	if (err == DB_BUSY)
+		return errmsg_set(em, err, "\"%s\" is being written by another process", partial.text);
+	if (err != DB_OK)
+		return err;
 	if ((*out = malloc(sizeof(**out))) == NULL) {
 		unlink(partial.text);
 		close(fd);

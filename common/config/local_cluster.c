@@ -2,13 +2,12 @@
 #include "common/config/local_cluster.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "common/file/dirs.h"
+#include "common/file/lock.h"
 
 static const char *const places[] = {"data", ".", "/var/lib/grizzly", "/usr/local/var/lib/grizzly"};
 
@@ -28,22 +27,10 @@ const char *local_cluster_find(void)
 	return NULL;
 }
 
-static bool has_supervisor(const char *place)
-{
-	const int fd = open(dirs_path("%s/run/supervisor.lock", place).text, O_RDONLY | O_CLOEXEC);
-	bool is_locked;
-
-	if (fd < 0)
-		return false;
-	is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-	close(fd);
-	return is_locked;
-}
-
 const char *local_cluster_find_waiting(void)
 {
 	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
-		if (has_supervisor(places[i]))
+		if (file_is_locked(dirs_path("%s/run/supervisor.lock", places[i]).text, LOCK_SH))
 			return places[i];
 	return NULL;
 }

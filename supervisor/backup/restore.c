@@ -9,13 +9,11 @@
  */
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,6 +21,7 @@
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
 #include "common/file/dirs.h"
+#include "common/file/lock.h"
 #include "common/file/owner.h"
 #include "common/file/reserve.h"
 #include "common/file/textfile.h"
@@ -122,14 +121,9 @@ static enum db_err look_at_place(struct restore *r, struct errmsg *em)
 
 static enum db_err lock_working(struct restore *r, struct errmsg *em)
 {
-	r->dir_fd = open(r->working, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (r->dir_fd < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", r->working);
-	if (flock(r->dir_fd, LOCK_EX | LOCK_NB) == 0)
-		return DB_OK;
-	close(r->dir_fd);
-	r->dir_fd = -1;
-	return errmsg_set(em, DB_BUSY, "another restore works in \"%s\"", r->working);
+	const enum db_err err = file_lock(&r->dir_fd, r->working, O_RDONLY | O_DIRECTORY, LOCK_EX | LOCK_NB, em);
+
+	return err == DB_BUSY ? errmsg_set(em, err, "another restore works in \"%s\"", r->working) : err;
 }
 
 /* Whether the absolute path leads to or through the entry, which remove_entry() would delete. */

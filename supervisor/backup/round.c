@@ -6,13 +6,11 @@
  * partition 1 of a group the round ends by recording a cut, which is all that `archive cut` does.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -27,6 +25,7 @@
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
 #include "common/file/copy_mark.h"
+#include "common/file/lock.h"
 #include "common/file/owner.h"
 #include "common/file/space.h"
 #include "common/file/spill.h"
@@ -246,10 +245,7 @@ static enum db_err prepare(struct round *r, const struct arguments *o, int *lock
 		err = errmsg_set(em, DB_INVALID, "archive.url is not set; `backup --to FILE` writes a local backup");
 	if (err == DB_OK)
 		err = owner_become(DATADIR_ROSTER, em);
-	if (err == DB_OK &&
-	    ((*lock_fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 || flock(*lock_fd, LOCK_EX) != 0))
-		err = errmsg_errno(em, errno, "cannot lock \"" LOCK_PATH "\"");
-	return err;
+	return err == DB_OK ? file_lock(lock_fd, LOCK_PATH, O_RDWR | O_CREAT, LOCK_EX, em) : err;
 }
 
 static enum db_err record_cut(struct round *r, struct errmsg *em)

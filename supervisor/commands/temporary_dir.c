@@ -4,17 +4,16 @@
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/hex.h"
 #include "common/file/dirs.h"
+#include "common/file/lock.h"
 #include "supervisor/commands/scratch_cluster.h"
 
 #define PREFIX           "grizzly-temporary-"
@@ -38,24 +37,7 @@ static enum db_err set_path(struct temporary_dir *dir, const char *parent, const
 /* DB_BUSY: another process has the lock. DB_NOTFOUND: another process has removed the directory. */
 static enum db_err lock(struct temporary_dir *dir, struct errmsg *em)
 {
-	const int fd = open(dir->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	struct stat locked, named;
-	enum db_err err = DB_OK;
-
-	if (fd < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", dir->path);
-	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
-		err = errno == EWOULDBLOCK ? errmsg_set(em, DB_BUSY, "\"%s\" is in use", dir->path)
-					   : errmsg_errno(em, errno, "cannot lock \"%s\"", dir->path);
-	else if (fstat(fd, &locked) != 0 || lstat(dir->path, &named) != 0)
-		err = errmsg_errno(em, errno, "cannot stat \"%s\"", dir->path);
-	else if (locked.st_dev != named.st_dev || locked.st_ino != named.st_ino)
-		err = errmsg_set(em, DB_NOTFOUND, "\"%s\" was replaced", dir->path);
-	if (err == DB_OK)
-		dir->lock_fd = fd;
-	else
-		close(fd);
-	return err;
+	return file_lock(&dir->lock_fd, dir->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, LOCK_EX | LOCK_NB, em);
 }
 
 /* ---- removing */

@@ -2,18 +2,17 @@
 #include "supervisor/datadir/datadir.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "common/archive/last_stop.h"
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/file/dirs.h"
+#include "common/file/lock.h"
 #include "common/json/json.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/cluster/cluster.h"
@@ -167,22 +166,17 @@ enum db_err datadir_check_restore(const char *path, struct errmsg *em)
 {
 	char working[PATH_MAX + 16];
 	size_t len = strlen(path);
-	enum db_err err = DB_OK;
-	int fd;
 
 	while (len > 1 && path[len - 1] == '/')
 		len--;
 	snprintf(working, sizeof(working), "%.*s.restoring", (int)(len < PATH_MAX ? len : PATH_MAX), path);
-	fd = open(working, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return DB_OK;
-	if (flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-		err = errmsg_set(em, DB_BUSY, "a restore into \"%s\" is under way: start the cluster when it has ended",
-				 path);
-	else if (access(dirs_path("%s/" DATADIR_CONFIG, path).text, F_OK) != 0 && errno == ENOENT)
-		err = errmsg_set(em, DB_INVALID,
-				 "a restore into \"%s\" has not finished: repeat it, or remove \"%s\" to start empty",
-				 path, working);
-	close(fd);
-	return err;
+	if (file_is_locked(working, LOCK_SH))
+		return errmsg_set(em, DB_BUSY,
+				  "a restore into \"%s\" is under way: start the cluster when it has ended", path);
+	if (access(dirs_path("%s/", working).text, R_OK) == 0 &&
+	    access(dirs_path("%s/" DATADIR_CONFIG, path).text, F_OK) != 0 && errno == ENOENT)
+		return errmsg_set(em, DB_INVALID,
+				  "a restore into \"%s\" has not finished: repeat it, or remove \"%s\" to start empty",
+				  path, working);
+	return DB_OK;
 }

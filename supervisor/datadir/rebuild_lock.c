@@ -1,12 +1,10 @@
 /* rebuild_lock.c - see rebuild_lock.h. */
 #include "supervisor/datadir/rebuild_lock.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "common/file/dirs.h"
+#include "common/file/lock.h"
 #include "common/store/standing.h"
 #include "supervisor/datadir/datadir.h"
 
@@ -14,20 +12,9 @@
 
 enum db_err rebuild_lock_take(int *fd, struct errmsg *em)
 {
-	enum db_err err;
+	const enum db_err err = file_lock(fd, LOCK_PATH, O_RDWR | O_CREAT, LOCK_EX | LOCK_NB, em);
 
-	*fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (*fd < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", LOCK_PATH);
-	if (flock(*fd, LOCK_EX | LOCK_NB) == 0)
-		return DB_OK;
-	if (errno == EWOULDBLOCK)
-		err = errmsg_set(em, DB_BUSY, "another rebuild is under way: wait until it has ended");
-	else
-		err = errmsg_errno(em, errno, "cannot lock \"%s\"", LOCK_PATH);
-	close(*fd);
-	*fd = -1;
-	return err;
+	return err == DB_BUSY ? errmsg_set(em, err, "another rebuild is under way: wait until it has ended") : err;
 }
 
 /* The lock comes first, because an interrupted command has left its mark by the time that it releases the lock. */
