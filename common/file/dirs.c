@@ -1,12 +1,14 @@
 /* dirs.c - see dirs.h. */
 #include "common/file/dirs.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -45,6 +47,33 @@ enum db_err dirs_remove(const char *path, struct errmsg *em)
 	if (nftw(path, remove_entry, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
 		return errmsg_errno(em, errno, "cannot remove \"%s\"", path);
 	return DB_OK;
+}
+
+enum db_err dirs_clear(const char *path, const char *except, struct errmsg *em)
+{
+	DIR *dir = opendir(path);
+	enum db_err err = DB_OK;
+
+	if (dir == NULL)
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", path);
+	for (struct dirent *e; err == DB_OK && (e = readdir(dir)) != NULL;)
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, except) != 0)
+			err = dirs_remove(dirs_path("%s/%s", path, e->d_name).text, em);
+	closedir(dir);
+	return err;
+}
+
+bool dirs_has_files(const char *path)
+{
+	DIR *dir = opendir(path);
+	bool found = false;
+
+	if (dir == NULL)
+		return false;
+	for (struct dirent *e; !found && (e = readdir(dir)) != NULL;)
+		found = e->d_name[0] != '.';
+	closedir(dir);
+	return found;
 }
 
 enum db_err dirs_sync(const char *path, struct errmsg *em)

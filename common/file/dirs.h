@@ -24,6 +24,10 @@ const char *dirs_temporary(void);
 enum db_err dirs_create(const char *path, struct errmsg *em);
 /* Removes path with everything below it; DB_OK also when there is none. */
 enum db_err dirs_remove(const char *path, struct errmsg *em);
+/* Removes everything in path but the entry `except`, which may be ""; DB_OK also when there is no such directory. */
+enum db_err dirs_clear(const char *path, const char *except, struct errmsg *em);
+/* Hidden entries do not count. False if path cannot be read. */
+bool dirs_has_files(const char *path);
 /* Makes the names in path durable; dirs_sync_parent(): those beside it. */
 enum db_err dirs_sync(const char *path, struct errmsg *em);
 enum db_err dirs_sync_parent(const char *path, struct errmsg *em);

@@ -8,7 +8,6 @@
  */
 #include "common/store/snapshot_copy.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdbool.h>
@@ -65,28 +64,11 @@ static enum db_err check_old(const struct snapshot_target *t, struct errmsg *em)
 	return DB_OK;
 }
 
-/* Empties what an earlier attempt left, but for its pages. */
-static enum db_err clear_incoming(const struct snapshot_target *t, struct errmsg *em)
-{
-	DIR *dir = opendir(t->incoming.text);
-	enum db_err err = DB_OK;
-	struct dirent *entry;
-
-	if (dir == NULL)
-		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", t->incoming.text);
-	while (err == DB_OK && (entry = readdir(dir)) != NULL)
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-		    strcmp(entry->d_name, "main.db") != 0)
-			err = dirs_remove(dirs_path("%s/%s", t->incoming.text, entry->d_name).text, em);
-	closedir(dir);
-	return err;
-}
-
 static enum db_err make_incoming(struct snapshot_target *t, struct errmsg *em)
 {
 	static const char *const names[] = {"", "/wal", "/tmp"};
 	const struct dirs_path base = dirs_path("%s/main.db", t->incoming.text);
-	enum db_err err = clear_incoming(t, em);
+	enum db_err err = dirs_clear(t->incoming.text, "main.db", em); /* an earlier attempt's pages stay */
 
 	if (err != DB_OK)
 		return err;

@@ -1,7 +1,6 @@
 /* standing.c - see standing.h. */
 #include "common/store/standing.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -40,27 +39,7 @@ enum db_err standing_read(const char *dir, enum standing *out, struct errmsg *em
 
 enum db_err standing_write(const char *dir, enum standing standing, struct errmsg *em)
 {
-	struct buf text = {0};
-	enum db_err err;
-
-	buf_puts(&text, texts[standing]);
-	err = textfile_write(dirs_path("%s.state", dir).text, &text, NULL, em);
-	buf_fini(&text);
-	return err;
-}
-
-static bool has_files(const char *path)
-{
-	DIR *dir = opendir(path);
-	struct dirent *entry;
-	bool found = false;
-
-	if (dir == NULL)
-		return false;
-	while (!found && (entry = readdir(dir)) != NULL)
-		found = entry->d_name[0] != '.';
-	closedir(dir);
-	return found;
+	return textfile_printf(dirs_path("%s.state", dir).text, NULL, em, "%s", texts[standing]);
 }
 
 /* Damage can make the file look as if it had never been written. If it cannot be read, store_open() says why. */
@@ -80,7 +59,7 @@ enum standing_store standing_look(const char *dir)
 		return STANDING_STORE_THERE;
 	if (stat(dirs_path("%s/main.db", dir).text, &st) == 0 && st.st_size > 0)
 		return STANDING_STORE_NO_META;
-	return has_files(dirs_path("%s/wal", dir).text) ? STANDING_STORE_NO_META : STANDING_STORE_NONE;
+	return dirs_has_files(dirs_path("%s/wal", dir).text) ? STANDING_STORE_NO_META : STANDING_STORE_NONE;
 }
 
 /* The fresh directory is made under the name that the old one will have: the exchange is the only step that counts. */
