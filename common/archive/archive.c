@@ -77,11 +77,9 @@ bool archive_name_parse(const char *name, uint64_t *first_lsn, uint64_t *last_ls
 	return suffix != NULL && suffix - dash == 1 + LSN_DIGITS && strcmp(suffix, SUFFIX) == 0;
 }
 
-char *archive_path(const char *dir, const uint8_t cluster_id[16])
+struct dirs_path archive_path(const char *dir, const uint8_t cluster_id[16])
 {
-	char *path;
-
-	return asprintf(&path, "%s/%s", dir, hex_id(cluster_id).text) < 0 ? NULL : path;
+	return dirs_path("%s/%s", dir, hex_id(cluster_id).text);
 }
 
 /* ---- lists */

@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/file/dirs.h"
 #include "common/wal/wal.h"
 
 #define ARCHIVE_VERSION_WHOLE 1u /* none of its records has deltas: older programs can read it */
@@ -58,8 +59,8 @@ enum db_err archive_header_add(struct archive_header *h, const uint8_t *bytes, s
 void archive_name(uint64_t first_lsn, uint64_t last_lsn, char out[ARCHIVE_NAME_MAX]);
 bool archive_name_parse(const char *name, uint64_t *first_lsn, uint64_t *last_lsn);
 
-/* <dir>/<cluster id>; the caller frees it. NULL: out of memory. */
-char *archive_path(const char *dir, const uint8_t cluster_id[16]);
+/* <dir>/<cluster id> */
+struct dirs_path archive_path(const char *dir, const uint8_t cluster_id[16]);
 
 struct archive_entry {
 	uint64_t first_lsn;

@@ -77,7 +77,7 @@ enum db_err archive_target_open(struct archive_target *t, bool creates, struct e
 	options.arg = t->arg;
 	if (dir[0] == '\0')
 		return t->bucket != NULL ? DB_OK : bucket_open(&t->bucket, &options, em);
-	if (t->path == NULL && (t->path = archive_path(dir, t->config->cluster_id)) == NULL)
+	if (t->path == NULL && (t->path = strdup(archive_path(dir, t->config->cluster_id).text)) == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	err = creates ? dirs_create(dir, em) : DB_OK;
 	return creates && err == DB_OK ? dirs_create(t->path, em) : err;

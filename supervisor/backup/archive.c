@@ -302,10 +302,11 @@ static enum db_err read_file(const char *path, const struct archive_entry *entry
 static enum db_err verify_directory(const struct cluster_config *config, struct errmsg *em)
 {
 	const struct online_source master = ask_master(config);
-	char *path = archive_path(config->archive.dir, config->cluster_id);
+	const struct dirs_path dir = archive_path(config->archive.dir, config->cluster_id);
+	const char *path = dir.text;
 	struct archive_list list = {0};
 	uint64_t first_lsn = 0, lsn = 0, checksum = 0;
-	enum db_err err = path != NULL ? archive_list_read(&list, path, em) : errmsg_set(em, DB_NOMEM, "out of memory");
+	enum db_err err = archive_list_read(&list, path, em);
 
 	for (const struct archive_entry *e = list.entries; e < list.entries + list.count; e++) {
 		if (lsn == 0 || e->first_lsn > lsn + 1)
@@ -328,7 +329,6 @@ static enum db_err verify_directory(const struct cluster_config *config, struct 
 		       "\n",
 		       path, first_lsn - 1, lsn);
 	archive_list_fini(&list);
-	free(path);
 	return err;
 }
 

@@ -20,15 +20,10 @@ void gap_cover(const struct backup_info *info, const char *settings)
 {
 	struct cluster_config config;
 	struct errmsg em = {0};
-	char *archive = NULL;
 	enum db_err err = config_load_for_command(&config, ".", settings, &em);
 
-	if (err == DB_OK && config.archive.dir[0] != '\0' && (err = copy_mark_check(".", &em)) == DB_OK) {
-		archive = archive_path(config.archive.dir, info->cluster_id);
-		err = archive != NULL ? archive_gap_cover(archive, info->pos.lsn, &em)
-				      : errmsg_set(&em, DB_NOMEM, "out of memory");
-	}
+	if (err == DB_OK && config.archive.dir[0] != '\0' && (err = copy_mark_check(".", &em)) == DB_OK)
+		err = archive_gap_cover(archive_path(config.archive.dir, info->cluster_id).text, info->pos.lsn, &em);
 	if (err != DB_OK)
 		log_warn("`status` may still report a gap in the archive before this backup: %s", em.text);
-	free(archive);
 }

@@ -394,7 +394,6 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 				  struct errmsg *em)
 {
 	struct replay_state state;
-	char *path;
 	enum db_err err;
 
 	if (!s->is_backup)
@@ -404,11 +403,7 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 	if (err != DB_OK)
 		return err;
 	state = replay_state_of(&s->info, s->fd);
-	path = archive_path(archive, s->info.cluster_id);
-	if (path == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = archive_replay(&state, path, s->info.cluster_id, goal, em);
-	free(path);
+	err = archive_replay(&state, archive_path(archive, s->info.cluster_id).text, s->info.cluster_id, goal, em);
 	take_state(s, &state);
 	return err;
 }

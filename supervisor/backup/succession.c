@@ -105,14 +105,12 @@ enum db_err succession_check(const struct bucket_source *archive, const struct c
 
 enum db_err succession_check_dir(const char *dir, const struct catalog_origin *origin, struct errmsg *em)
 {
-	char *path = archive_path(dir, origin->cluster_id);
 	struct archive_list list = {0};
-	enum db_err err = path != NULL ? archive_list_read(&list, path, em) : errmsg_set(em, DB_NOMEM, "out of memory");
+	enum db_err err = archive_list_read(&list, archive_path(dir, origin->cluster_id).text, em);
 
 	for (size_t i = 0; i < list.count && !origin->has_target && err == DB_OK; i++)
 		if (list.entries[i].last_lsn > origin->lsn)
 			err = refuse_behind(DB_INVALID, dir, origin->cluster_id, em);
 	archive_list_fini(&list);
-	free(path);
 	return err == DB_NOTFOUND ? DB_OK : err;
 }
