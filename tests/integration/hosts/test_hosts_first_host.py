@@ -95,7 +95,7 @@ def a_disk_from_before_the_joins_stops_when_it_is_called(ctx, tls):
     os.unlink(os.path.join(first.data_dir, "outdated"))
     first.start_supervisor()
     await_status(first, "is an older copy")
-    write(hosts[2], "REMOVE REPLICA node1")
+    hosts.wait(lambda: hosts[2].ok("REMOVE REPLICA node1"), 20, "its removal")
 
 
 @scenario(start=False, timeout_s=120)
