@@ -11,16 +11,20 @@
 #define PROXY_SECRET_HEADER "Proxy-Authorization"
 
 struct host_url {
-	char text[PROXY_URL_MAX];         /* for messages */
+	char text[PROXY_URL_MAX];         /* with a scheme, without a slash at the end */
 	char address[REMOTE_ADDRESS_MAX]; /* host:port */
 	char prefix[PROXY_URL_MAX];       /* of all paths; usually "" */
 	bool uses_tls;
 };
 
+struct host_urls {
+	struct host_url at[HOSTS_MAX];
+	int count;
+	enum url_path path; /* of the addresses, or --path; it chooses the kind of transaction */
+};
+
 struct proxy_options {
-	struct host_url urls[HOSTS_MAX];
-	int url_count;
-	enum url_path default_prefix; /* --path */
+	struct host_urls urls;
 	struct client_tls tls;        /* borrows the arguments */
 	char listen_host[REMOTE_ADDRESS_MAX];
 	unsigned listen_port;
@@ -30,8 +34,8 @@ struct proxy_options {
 	    *shells_secret; /* Not NULL: it runs inside the shell, whose requests have this PROXY_SECRET_HEADER. */
 };
 
-/* text has a scheme, and is shorter than PROXY_URL_MAX. False: it is not the URL of a host. */
-bool host_url_parse(struct host_url *url, const char *text);
+/* Adds the addresses of a --url, which the shell has too. */
+enum db_err host_urls_add(struct host_urls *urls, const char *list, struct errmsg *em);
 
 /* Ends the program after --help, --version, a wrong option or an unusable file. */
 void proxy_options_parse(struct proxy_options *o, int argc, char **argv);

@@ -19,7 +19,7 @@ static int host_of(const struct probe *probe)
 
 static const struct host_url *url_of(const struct probe *probe)
 {
-	return &probe->proxy->options->urls[host_of(probe)];
+	return &probe->proxy->options->urls.at[host_of(probe)];
 }
 
 static void finish(struct probe *probe, enum host_state state, uint64_t term, const char *why)
@@ -123,6 +123,6 @@ void probes_explain(const struct proxy *p, char out[ERRMSG_TEXT_MAX])
 	int len = snprintf(out, ERRMSG_TEXT_MAX, "no host of the cluster is ready");
 
 	for (int i = 0; i < p->hosts.count && len < ERRMSG_TEXT_MAX; i++)
-		len += snprintf(out + len, (size_t)(ERRMSG_TEXT_MAX - len), "; %s: %s", p->options->urls[i].text,
+		len += snprintf(out + len, (size_t)(ERRMSG_TEXT_MAX - len), "; %s: %s", p->options->urls.at[i].text,
 				p->probes[i].why[0] != '\0' ? p->probes[i].why : "no response yet");
 }

@@ -21,8 +21,8 @@ static void tls_of(const void *arg, const char *address, bool, struct client_tls
 {
 	const struct proxy_options *o = arg;
 
-	for (int i = 0; i < o->url_count; i++)
-		if (o->urls[i].uses_tls && strcmp(o->urls[i].address, address) == 0)
+	for (int i = 0; i < o->urls.count; i++)
+		if (o->urls.at[i].uses_tls && strcmp(o->urls.at[i].address, address) == 0)
 			*tls = o->tls;
 }
 
@@ -44,7 +44,7 @@ static void choose_host(struct proxy *p, uint64_t now_ms)
 	if (!hosts_choose(&p->hosts, now_ms))
 		return;
 	log_info("requests go to the %s at %s, term %" PRIu64,
-		 h->list[h->chosen].state == HOST_MASTER ? "master" : "replica", p->options->urls[h->chosen].text,
+		 h->list[h->chosen].state == HOST_MASTER ? "master" : "replica", p->options->urls.at[h->chosen].text,
 		 h->term);
 	p->clock = (struct master_clock){0};
 	if (h->generation == 1)
@@ -129,7 +129,7 @@ enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *
 
 	if (http_client_create(&p->client, base, &options, em) != DB_OK)
 		return em->err;
-	hosts_init(&p->hosts, p->options->url_count, clock_mono_ms());
+	hosts_init(&p->hosts, p->options->urls.count, clock_mono_ms());
 	journals_init(&p->journals);
 	p->journals.has_one_client = p->options->shells_secret != NULL;
 	TAILQ_INIT(&p->jobs);

@@ -150,8 +150,7 @@ static void resume(struct job *job, int host)
 					   .only_reads = r->only_reads};
 	struct hrana_route route;
 
-	if (path_is_hrana(request.path, job->proxy->options->default_prefix,
-			  &route)) { /* The node explains the error. */
+	if (path_is_hrana(request.path, job->proxy->options->urls.path, &route)) { /* The node explains the error. */
 		request.prefix = route.prefix;
 		request.path = path_of_form(route.form);
 	}

@@ -33,7 +33,7 @@ static void on_ready(void *arg, struct http_request *http)
 		return;
 	}
 	buf_puts(&body, "{\"status\":\"ok\"");
-	json_put_member(&body, "url", p->options->urls[h->chosen].text);
+	json_put_member(&body, "url", p->options->urls.at[h->chosen].text);
 	json_put_member(&body, "role", h->list[h->chosen].state == HOST_MASTER ? "master" : "replica");
 	buf_printf(&body, ",\"term\":%" PRIu64 "}\n", h->term);
 	http_reply(http, 200, "application/json", &body);
@@ -45,7 +45,7 @@ static void put_hosts(struct metrics_text *m, const struct proxy *p)
 	for (int i = 0; i < p->hosts.count; i++) {
 		char labels[REMOTE_ADDRESS_MAX + 32];
 
-		snprintf(labels, sizeof(labels), "host=\"%s\"", p->options->urls[i].address);
+		snprintf(labels, sizeof(labels), "host=\"%s\"", p->options->urls.at[i].address);
 		metrics_sample(m, labels, p->hosts.list[i].state >= HOST_REPLICA);
 	}
 }
@@ -110,7 +110,7 @@ static void on_request(void *arg, struct http_request *http)
 	else if (strncmp(http_request_path(http), "/nodes", strlen("/nodes")) == 0)
 		reply_nodes(http);
 	else if (strcmp(http_request_method_name(http), "POST") != 0 ||
-		 !path_is_hrana(http_request_path(http), p->options->default_prefix, &route) ||
+		 !path_is_hrana(http_request_path(http), p->options->urls.path, &route) ||
 		 !hrana_job_start(p, http, route))
 		relay_start(p, http);
 }

@@ -75,7 +75,7 @@ static void set_failure(struct upstream *u, enum db_err err, const struct errmsg
 		return;
 	}
 	if (u->is_abandoned)
-		snprintf(why, sizeof(why), "%.400s is not ready", u->proxy->options->urls[u->host].text);
+		snprintf(why, sizeof(why), "%.400s is not ready", u->proxy->options->urls.at[u->host].text);
 	else
 		snprintf(why, sizeof(why), "%s", err != DB_OK ? em->text : "an error response is too large");
 	if (err == DB_UNAVAILABLE)
@@ -120,7 +120,7 @@ void upstream_put_header(struct buf *out, const char *name, const char *value)
 
 static void put_head(struct buf *out, const struct upstream *u, const struct upstream_request *r)
 {
-	const struct host_url *url = &u->proxy->options->urls[r->host];
+	const struct host_url *url = &u->proxy->options->urls.at[r->host];
 
 	buf_puts(out, r->method != NULL ? r->method : "POST");
 	buf_puts(out, " ");
@@ -158,7 +158,7 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 	const struct http_call_handler handler = {
 	    .on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = u, .head = &u->head};
 	struct buf head = {0};
-	struct remote_request request = {.address = p->options->urls[r->host].address,
+	struct remote_request request = {.address = p->options->urls.at[r->host].address,
 					 .head = &head,
 					 .body = r->body.p,
 					 .body_len = span_len(r->body)};

@@ -73,7 +73,7 @@ static enum shell_status fail(struct query_error *error, enum query_code code, c
 static enum reply_end attempt(struct client *c, struct call *call, struct query_error *error)
 {
 	struct exchange x = {
-	    .url = c->target.urls[c->url_index], .path = call->path, .body = call->body, .once = call->once};
+	    .url = c->target.urls.at[c->url_index].text, .path = call->path, .body = call->body, .once = call->once};
 	struct reply reply = {.sink = resume_begin(&call->resume), .file = call->file};
 	uint64_t delivered = call->resume.delivered.calls;
 	char counters[COUNTER_VALUES_HEADER_SIZE];
@@ -107,12 +107,12 @@ bool client_prepare_retry(struct client *c, struct retries *retries)
 
 	if (retries->failures++ == 0)
 		retries->give_up_ms = clock_mono_ms() + c->retry_ms;
-	c->url_index = (c->url_index + 1) % c->target.url_count;
+	c->url_index = (c->url_index + 1) % c->target.urls.count;
 	if (c->deadline_ms != 0 && clock_mono_ms() >= c->deadline_ms)
 		return false;
-	if (retries->failures % c->target.url_count != 0)
+	if (retries->failures % c->target.urls.count != 0)
 		return true;
-	rounds = retries->failures / c->target.url_count;
+	rounds = retries->failures / c->target.urls.count;
 	return c->reached && clock_mono_ms() < retries->give_up_ms &&
 	       interrupt_sleep(MIN(PAUSE_FIRST_MS * rounds * rounds, PAUSE_MAX_MS));
 }

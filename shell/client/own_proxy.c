@@ -18,14 +18,11 @@ struct running_proxy {
 	int fd;
 };
 
-static enum db_err serve(struct running_proxy *r, const struct target *target, unsigned *port, struct errmsg *em)
+static enum db_err serve(struct running_proxy *r, unsigned *port, struct errmsg *em)
 {
 	struct sockaddr_in bound = {0};
 	int listener;
 
-	for (size_t i = 0; i < target->url_count; i++)
-		if (!host_url_parse(&r->options.urls[r->options.url_count++], target->urls[i]))
-			return errmsg_set(em, DB_INVALID, "address %zu is not like http://HOST:PORT", i + 1);
 	if (bind_listen(&r->fd, "127.0.0.1", 0, CONNECTIONS_MAX, em) != DB_OK)
 		return em->err;
 	if (getsockname(r->fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) != 0)
@@ -46,13 +43,13 @@ enum db_err own_proxy_start(struct own_proxy *p, const struct target *target, un
 	snprintf(p->secret_header, sizeof(p->secret_header), PROXY_SECRET_HEADER ": %08x%08x%08x%08x", arc4random(),
 		 arc4random(), arc4random(), arc4random());
 	r->options.shells_secret = p->secret_header + strlen(PROXY_SECRET_HEADER ": ");
-	r->options.default_prefix = target->path;
+	r->options.urls = target->urls;
 	r->options.tls = target->tls;
 	r->options.retry_ms = retry_ms;
 	r->proxy.options = &r->options;
 	r->fd = -1;
 	log_init("grizzly", LOG_LEVEL_ERROR);
-	if (serve(r, target, &port, em) != DB_OK) {
+	if (serve(r, &port, em) != DB_OK) {
 		own_proxy_stop(p);
 		return em->err;
 	}

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/client/http_blocking.h"
 #include "common/config/local_cluster.h"
 #include "common/auth/token.h"
 
@@ -18,38 +17,11 @@ static const char *option_or_variable(const char *option, const char *variable)
 	return option == NULL && value != NULL && value[0] != '\0' ? value : option;
 }
 
-static enum shell_status add_url(struct target *t, const char *url, size_t len)
-{
-	bool has_scheme = memmem(url, len, "://", 3) != NULL;
-	const size_t whole_len = len;
-	enum url_path path;
-
-	len = http_url_base_len(url, len);
-	path = len < whole_len ? url_path_of(url + len) : URL_PLAIN;
-	if (path != URL_PLAIN && t->path != URL_PLAIN && path != t->path)
-		return shell_report(SHELL_USAGE, "--url: the addresses have different paths");
-	if (path != URL_PLAIN)
-		t->path = path;
-	if (t->url_count == TARGET_URLS_MAX || len + sizeof("http://") > TARGET_URL_MAX)
-		return shell_report(SHELL_USAGE, "--url takes %d addresses of 500 bytes at most", TARGET_URLS_MAX);
-	snprintf(t->urls[t->url_count], TARGET_URL_MAX, "%s%.*s", has_scheme ? "" : "http://", (int)len, url);
-	if (http_url_is_valid(t->urls[t->url_count++]))
-		return SHELL_OK;
-	return shell_report(SHELL_USAGE, "--url: address %zu is not like http://HOST:PORT or https://HOST:PORT",
-			    t->url_count);
-}
-
 static enum shell_status add_urls(struct target *t, const char *list)
 {
-	enum shell_status status;
+	struct errmsg em = {0};
 
-	do {
-		size_t len = strcspn(list, ", ");
-
-		status = add_url(t, list, len);
-		list += len + strspn(list + len, ", ");
-	} while (status == SHELL_OK && *list != '\0');
-	return status;
+	return host_urls_add(&t->urls, list, &em) == DB_OK ? SHELL_OK : shell_report(SHELL_USAGE, "%s", em.text);
 }
 
 static void use_cluster_tls(struct target *t, const struct cluster_config *config, const char *dir)
@@ -70,7 +42,7 @@ static void use_cluster_tls(struct target *t, const struct cluster_config *confi
 /* Takes the cluster's certificates, and its endpoint unless addresses were given. */
 static enum shell_status use_data_dir(struct target *t, const char *dir)
 {
-	char path[PATH_MAX], address[CONFIG_ADDRESS_MAX];
+	char path[PATH_MAX], address[CONFIG_ADDRESS_MAX], url[PROXY_URL_MAX];
 	struct cluster_config config;
 	struct errmsg em = {0};
 
@@ -83,11 +55,11 @@ static enum shell_status use_data_dir(struct target *t, const char *dir)
 				    em.text);
 	use_cluster_tls(t, &config, dir);
 	config_endpoint_address(&config, address);
-	if (t->url_count == 0) {
-		snprintf(t->urls[t->url_count++], TARGET_URL_MAX, "%s://%s", t->tls.on ? "https" : "http", address);
-		t->data_dir = dir;
-	}
-	return SHELL_OK;
+	if (t->urls.count > 0)
+		return SHELL_OK;
+	t->data_dir = dir;
+	snprintf(url, sizeof(url), "%s://%s", t->tls.on ? "https" : "http", address);
+	return add_urls(t, url);
 }
 
 static enum shell_status find_token(struct target *t, const char *file, const char *dir)

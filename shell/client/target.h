@@ -6,12 +6,8 @@
 
 #include <limits.h>
 
-#include "common/api/url_path.h"
-#include "common/client/client_tls.h"
+#include "proxy/options.h"
 #include "shell/base/status.h"
-
-#define TARGET_URLS_MAX 64
-#define TARGET_URL_MAX  512
 
 /* As on the command line; NULL: not given. */
 struct target_options {
@@ -22,9 +18,7 @@ struct target_options {
 };
 
 struct target {
-	char urls[TARGET_URLS_MAX][TARGET_URL_MAX]; /* with a scheme, without a slash at the end */
-	size_t url_count;
-	enum url_path path;   /* of the addresses, which chooses the kind of transaction */
+	struct host_urls urls;
 	const char *data_dir; /* borrowed; NULL unless the address is that of this directory's cluster */
 	char *token;
 	struct client_tls tls;       /* points into tls_paths, or at the options' strings */

@@ -282,7 +282,7 @@ static void converse(struct prompt *p)
 	struct session *s = p->input.session;
 
 	fprintf(p->terminal, "Grizzly " PACKAGE_VERSION " at %s. End SQL with \";\". Try .help\n",
-		s->client->target.urls[0]);
+		s->client->target.urls.at[0].text);
 	s->at_prompt = true;
 	while (!s->quit) {
 		const char *line = read_line(p);
