@@ -4,12 +4,19 @@
 #include <sqlite3.h>
 #include <strings.h>
 
-#include "shell/import/read/trigger_facts.h"
+#include "common/sql/trigger.h"
 
-#define CHILD_CASCADES 16 /* beside the values of enum trigger_event */
-#define CHILD_CHANGES  32
-#define STAMP          64 /* a trigger sets a column of its own table to the current time; `to` is the column */
-#define CHILD_ANY      (CHILD_CASCADES | CHILD_CHANGES)
+enum link_kind {
+	ON_DELETE = 1,
+	ON_UPDATE = 2,
+	BEFORE_INSERT = 4, /* also INSTEAD OF */
+	AFTER_INSERT = 8,
+	ON_ANY_EVENT = 15,
+	CHILD_CASCADES = 16,
+	CHILD_CHANGES = 32,
+	CHILD_ANY = CHILD_CASCADES | CHILD_CHANGES,
+	STAMP = 64, /* a trigger sets a column of its own table to the current time; `to` is the column */
+};
 
 /* A change of one table leads to a change of another, by a trigger or a foreign key. */
 struct link {
@@ -58,20 +65,62 @@ static void add_link(struct buf *links, const struct query_value *from, char *to
 	}
 }
 
-/* For a statement of a trigger on `from`; facts->body stands behind the table that it writes. */
-static void add_write(struct buf *links, const struct query_value *from, const struct sql_token *table,
-		      const struct trigger_facts *facts)
+/* t has just been read from l. Without arguments, a date function gives the current time. */
+static bool is_current_time(const struct sql_token *t, struct sql_lexer l)
 {
-	char *name = sql_token_name(table);
+	return sql_token_is_any(t, "CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME") || sql_token_is_named(t, "now") ||
+	       (sql_token_is_any(t, "date datetime julianday unixepoch") && sql_take_mark(&l, '(') &&
+		(sql_take_mark(&l, ')') || sql_take(&l, "subsec")));
+}
+
+/* Whether the text behind a table's name is that of an UPDATE that sets just one column, to the current time. */
+static bool sets_time(struct sql_lexer l, struct sql_token *column)
+{
+	bool has_time = false;
+	int depth = 0;
+
+	if (!sql_take_keyword(&l, "SET") || !sql_token_next(&l, column) || !sql_take_mark(&l, '='))
+		return false;
+	for (struct sql_token t;
+	     sql_token_next(&l, &t) && !sql_token_is_word(&t, "WHERE") && !sql_token_is_mark(&t, ';');) {
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		if ((depth == 0 && sql_token_is_mark(&t, ',')) || sql_token_is_any(&t, "CASE FROM NEW OLD"))
+			return false;
+		has_time |= is_current_time(&t, l);
+	}
+	return has_time;
+}
+
+/* For a statement of a trigger on `from`. */
+static void add_write(struct buf *links, const struct query_value *from, const struct sql_outline *write,
+		      enum link_kind event)
+{
+	char *name = sql_token_name(&write->name);
 	struct sql_token column;
 
 	if (name != NULL && strlen(name) == from->data.len &&
-	    strncasecmp(name, from->data.bytes, from->data.len) == 0 &&
-	    (facts->event & (AFTER_INSERT | ON_UPDATE)) != 0 && trigger_sets_time(facts->body, &column)) {
+	    strncasecmp(name, from->data.bytes, from->data.len) == 0 && (event & (AFTER_INSERT | ON_UPDATE)) != 0 &&
+	    sets_time(write->source, &column)) {
 		sqlite3_free(name);
 		add_link(links, from, sql_token_name(&column), STAMP, false);
 	} else {
-		add_link(links, from, name, facts->event, false);
+		add_link(links, from, name, event, false);
+	}
+}
+
+static void add_trigger(struct buf *links, const struct query_value *from, const char *sql)
+{
+	struct sql_trigger trigger = sql_trigger_read(sql);
+	enum link_kind event = trigger.is_after ? AFTER_INSERT : BEFORE_INSERT;
+
+	if (trigger.event != VERB_INSERT)
+		event = trigger.event == VERB_UPDATE ? ON_UPDATE : ON_DELETE;
+	add_link(links, from, sqlite3_mprintf("%s", ""), event, trigger.raises_ignore);
+	for (struct sql_lexer statement; sql_trigger_take_statement(&trigger.body, &statement);) {
+		const struct sql_outline write = sql_outline_head(statement.p, statement.end);
+
+		if (write.verb != VERB_OTHER)
+			add_write(links, from, &write, event);
 	}
 }
 
@@ -79,19 +128,17 @@ static void add_write(struct buf *links, const struct query_value *from, const s
 static bool take_link(void *arg, const struct query_value *values, size_t count)
 {
 	struct buf *links = arg;
-	struct trigger_facts facts;
+	char *text;
 
 	if (count != 3 || values[0].type != QUERY_TEXT || values[1].type != QUERY_TEXT)
 		return false;
-	if (values[2].integer != 0) {
-		add_link(links, &values[0], sqlite3_mprintf("%.*s", (int)values[1].data.len, values[1].data.bytes),
-			 (unsigned)values[2].integer, false);
-		return true;
+	text = sqlite3_mprintf("%.*s", (int)values[1].data.len, values[1].data.bytes);
+	if (values[2].integer != 0 || text == NULL) {
+		add_link(links, &values[0], text, (unsigned)values[2].integer, false);
+	} else {
+		add_trigger(links, &values[0], text);
+		sqlite3_free(text);
 	}
-	facts = trigger_examine(values[1].data.bytes, values[1].data.len);
-	add_link(links, &values[0], sqlite3_mprintf("%s", ""), facts.event, facts.may_ignore);
-	for (struct sql_token table; trigger_next_written(&facts.body, &table);)
-		add_write(links, &values[0], &table, &facts);
 	return true;
 }
 

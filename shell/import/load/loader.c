@@ -3,12 +3,13 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
-#include "shell/import/read/trigger_facts.h"
+#include "common/sql/trigger.h"
 
 /* A batch should take the writer less than its first turn (master/writer/time_slice.h). A row without indexes costs 1. */
 #define BATCH_COST_MAX  4000
@@ -217,26 +218,28 @@ enum table_fate loader_find_fate(struct loader *l, const char *table, struct err
 	return em->err == DB_OK ? fate : TABLE_KEPT;
 }
 
-/* Adds the event of a trigger to a set. */
-static bool take_event(void *arg, const struct query_value *values, size_t count)
+/* Notes a trigger that fires at an INSERT or a DELETE. */
+static bool note_trigger(void *has_trigger, const struct query_value *values, size_t count)
 {
-	unsigned *events = arg;
+	char *sql =
+	    count == 1 && values[0].type == QUERY_TEXT ? strndup(values[0].data.bytes, values[0].data.len) : NULL;
 
-	if (count != 1 || values[0].type != QUERY_TEXT)
+	if (sql == NULL)
 		return false;
-	*events |= trigger_examine(values[0].data.bytes, values[0].data.len).event;
+	*(bool *)has_trigger |= sql_trigger_read(sql).event != VERB_UPDATE;
+	free(sql);
 	return true;
 }
 
 bool loader_may_refill(struct loader *l, const char *table, enum table_fate fate, struct errmsg *em)
 {
-	unsigned events = 0;
+	bool has_trigger = false;
 
 	if (fate != TABLE_EMPTIED)
 		return fate == TABLE_DROPPED;
-	remote_query(l->sender.client, &(struct result_sink){.row = take_event, .arg = &events}, em,
+	remote_query(l->sender.client, &(struct result_sink){.row = note_trigger, .arg = &has_trigger}, em,
 		     "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE", table);
-	return em->err == DB_OK && (events & ~ON_UPDATE) == 0;
+	return em->err == DB_OK && !has_trigger;
 }
 
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)
