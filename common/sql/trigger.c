@@ -36,7 +36,7 @@ struct sql_trigger sql_trigger_read(const char *sql)
 	trigger.when = (struct sql_lexer){when != NULL ? when : t.start, t.start};
 	trigger.body = l;
 	trigger.has_or_ignore = sql_has_phrase(l.p, l.end, "OR IGNORE");
-	while (sql_token_next(&l, &t))
+	for (l = sql_trigger_when_and_body(&trigger); sql_token_next(&l, &t);)
 		if (sql_token_is_word(&t, "RAISE") && sql_take_mark(&l, '(') && sql_take(&l, "IGNORE"))
 			trigger.raises_ignore = true;
 	return trigger;
