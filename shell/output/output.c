@@ -83,45 +83,21 @@ static void put_separated_header(struct output *o)
 
 /* ---- json, jsonl */
 
-static bool name_is_taken(const struct output *o, size_t column)
+static const char *name_of(const void *names, size_t column)
 {
-	for (size_t i = 0; i < column; i++)
-		if (strcmp(o->names[i], o->names[column]) == 0)
-			return true;
-	return false;
+	return ((const char *const *)names)[column];
 }
 
-/* A repeated name becomes name:1, name:2, as in the server's format "objects". */
-static bool make_names_unique(struct output *o, const char *const *names)
+static const char *no_type(const void *, size_t)
 {
-	for (size_t column = 1; column < o->column_count; column++) {
-		size_t repeats = 0;
-
-		for (size_t i = 0; i < column; i++)
-			repeats += strcmp(names[i], names[column]) == 0;
-		for (size_t suffix = repeats > 0 ? repeats : 1; name_is_taken(o, column); suffix++) {
-			char *name;
-
-			if (asprintf(&name, "%s:%zu", names[column], suffix) < 0)
-				return false;
-			free(o->names[column]);
-			o->names[column] = name;
-		}
-	}
-	return true;
+	return NULL;
 }
 
 static void put_object(struct output *o, const struct query_value *values)
 {
 	if (o->style.mode == OUTPUT_JSON)
 		buf_puts(&o->text, o->rows == 0 ? "[" : ",\n");
-	for (size_t i = 0; i < o->column_count; i++) {
-		buf_put_u8(&o->text, i == 0 ? '{' : ',');
-		json_put_string(&o->text, o->names[i], strlen(o->names[i]));
-		buf_put_u8(&o->text, ':');
-		json_put_value(&o->text, &values[i]);
-	}
-	buf_puts(&o->text, o->style.mode == OUTPUT_JSON ? "}" : "}\n");
+	result_put_values(&o->text, &o->shape, o->style.mode == OUTPUT_JSON ? QUERY_OBJECTS : QUERY_NDJSON, 0, values);
 }
 
 /* ---- insert */
@@ -192,7 +168,8 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 	if (!check(o, copy_names(o, names, count)))
 		return false;
 	if (mode == OUTPUT_JSON || mode == OUTPUT_JSONL)
-		return check(o, make_names_unique(o, names));
+		return check(o, result_shape_make(&o->shape, QUERY_OBJECTS,
+						  &(struct result_columns){count, name_of, no_type, names}));
 	if (mode != OUTPUT_INSERT)
 		put_separated_header(o);
 	else if (o->db == NULL)
@@ -231,6 +208,7 @@ static bool close_result(struct output *o)
 		free(o->names[--o->column_count]);
 	free(o->names);
 	o->names = NULL;
+	result_shape_fini(&o->shape);
 	return write_text(o);
 }
 

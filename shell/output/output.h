@@ -7,6 +7,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 
+#include "engine/query/result_shape.h"
 #include "shell/base/result_sink.h"
 #include "shell/output/plan_tree.h"
 
@@ -45,6 +46,7 @@ struct output {
 	struct buf text, scratch; /* not yet written; the same, escaped */
 	char **names;             /* NULL: no result is open */
 	size_t column_count;
+	struct result_shape shape; /* of json and jsonl */
 	struct grid *grid;
 	struct plan_tree tree;
 	sqlite3 *db;             /* of read_real */

@@ -136,7 +136,7 @@ shell/client                   common/api engine/hrana engine/transaction proxy
 shell/transfer                 common/sql shell/client
 shell/import/read              common/sql engine/query/functions engine/query shell/base shell/transfer
 shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read
-shell/output                   common/sql common/api shell/base
+shell/output                   common/sql common/api engine/query shell/base
 shell/export                   common/sql engine/query/functions engine/query shell/base shell/client shell/transfer
 shell/export                   common/api shell/import/read shell/import/types shell/output
 shell/session                  common/sql engine/query shell/base shell/client shell/transfer shell/output shell/export
