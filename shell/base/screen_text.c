@@ -5,24 +5,8 @@
 
 #include "common/base/text.h"
 
-#define NOT_UTF8 0x110000
-
 #define BYTES_BEFORE_MARK_MAX 50
 #define MARKED_BYTES_MAX      74
-
-uint32_t screen_decode(const char *text, size_t left, size_t *size)
-{
-	uint32_t c = (uint8_t)text[0];
-	size_t bytes = c < 0x80 ? 1 : text_utf8_size(text, left);
-
-	*size = bytes > 0 ? bytes : 1;
-	if (bytes <= 1)
-		return bytes == 1 ? c : NOT_UTF8;
-	c &= 0x7fu >> bytes;
-	for (size_t i = 1; i < bytes; i++)
-		c = c << 6 | (text[i] & 0x3f);
-	return c;
-}
 
 bool screen_is_text(const char *text, size_t len)
 {
@@ -38,9 +22,9 @@ static bool changes_direction(uint32_t c)
 void screen_put_escaped(struct buf *out, const char *text, size_t len)
 {
 	for (size_t at = 0, size; at < len; at += size) {
-		uint32_t c = screen_decode(text + at, len - at, &size);
+		uint32_t c = text_decode(text + at, len - at, &size);
 
-		if (c == NOT_UTF8)
+		if (c == TEXT_NOT_UTF8)
 			buf_printf(out, "\\x%02x", (uint8_t)text[at]);
 		else if ((c < ' ' && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0))
 			buf_printf(out, "\\x%02x", c);
@@ -64,7 +48,7 @@ struct screen_line screen_wrap(const char *text, size_t len, size_t width_max)
 
 	while (line.len < len) {
 		size_t size;
-		uint32_t c = screen_decode(text + line.len, len - line.len, &size);
+		uint32_t c = text_decode(text + line.len, len - line.len, &size);
 		size_t width = character_width(c);
 
 		if (c == '\n' || c == ' ' || width > 1)
@@ -98,7 +82,7 @@ size_t screen_word_width(const char *text, size_t len, size_t width_max)
 	size_t widest = 0, word = 0;
 
 	for (size_t at = 0, size = 1; at <= len; at += size) {
-		uint32_t c = at < len ? screen_decode(text + at, len - at, &size) : ' ';
+		uint32_t c = at < len ? text_decode(text + at, len - at, &size) : ' ';
 		size_t width = c == ' ' || c == '\n' ? 0 : character_width(c);
 
 		if (c == ' ' || c == '\n' || width > 1) {

@@ -8,8 +8,6 @@
 
 #include "common/base/buf.h"
 
-/* The character at text, and in *size its bytes. A byte that is not UTF-8 gives a value beyond Unicode. */
-uint32_t screen_decode(const char *text, size_t left, size_t *size);
 /* Whether the bytes are UTF-8 without a NUL. */
 bool screen_is_text(const char *text, size_t len);
 /* Appends text with control characters (except line feed and tab) and bytes that are not UTF-8 as \x1b, and

@@ -7,7 +7,6 @@
 #include <wctype.h>
 
 #include "common/base/text.h"
-#include "shell/base/screen_text.h"
 
 /* Whether the byte at this place is a hyphen or a dot between words, and no part of a number. */
 static bool joins_words(const char *name, size_t at, size_t len)
@@ -23,7 +22,7 @@ static char *key_of(const char *name, size_t len)
 	char *key = calloc(len + 1, TEXT_UTF8_MAX), *out = key;
 
 	for (size_t at = 0, size; key != NULL && at < len; at += size) {
-		uint32_t c = screen_decode(name + at, len - at, &size);
+		uint32_t c = text_decode(name + at, len - at, &size);
 
 		if (c > ' ' && c != '_' && c != 0xa0 && !joins_words(name, at, len))
 			out = text_put_utf8(out, unicode != (locale_t)0 ? towlower_l(c, unicode) : towlower(c));
