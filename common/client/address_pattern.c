@@ -6,25 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/config/bind.h"
 #include "common/config/config.h"
-
-/* Fills host, NUL-terminated and without []; *port is inside address. False: it is not host:port. */
-static bool split(const char *address, char host[CONFIG_REMOTE_ADDRESS_MAX], const char **port)
-{
-	const char *colon = strrchr(address, ':');
-	size_t len = colon != NULL ? (size_t)(colon - address) : 0;
-
-	if (len == 0 || len >= CONFIG_REMOTE_ADDRESS_MAX)
-		return false;
-	memcpy(host, address, len);
-	host[len] = '\0';
-	*port = colon + 1;
-	if (host[0] == '[' && host[len - 1] == ']') {
-		memmove(host, host + 1, len - 2);
-		host[len - 2] = '\0';
-	}
-	return true;
-}
 
 static bool is_ip(int family, const char *host)
 {
@@ -44,9 +27,10 @@ static bool same_host(const char *a, const char *b)
 bool address_matches(const char *pattern, const char *address)
 {
 	char pattern_host[CONFIG_REMOTE_ADDRESS_MAX], host[CONFIG_REMOTE_ADDRESS_MAX];
-	const char *pattern_port, *port;
+	const char *pattern_port = bind_split(pattern_host, sizeof(pattern_host), pattern);
+	const char *port = bind_split(host, sizeof(host), address);
 
-	if (!split(pattern, pattern_host, &pattern_port) || !split(address, host, &port))
+	if (pattern_port == NULL || port == NULL)
 		return false;
 	if (strcmp(pattern_port, "*") != 0 && strtoul(pattern_port, NULL, 10) != strtoul(port, NULL, 10))
 		return false;
@@ -61,20 +45,4 @@ bool address_matches(const char *pattern, const char *address)
 	}
 	/* No host has fnmatch()'s other special characters. */
 	return strpbrk(pattern_host, "[?\\") == NULL && fnmatch(pattern_host, host, 0) == 0;
-}
-
-bool address_is_loopback(const char *address)
-{
-	char host[CONFIG_REMOTE_ADDRESS_MAX];
-	struct in6_addr six;
-	struct in_addr four;
-	const char *port;
-
-	if (!split(address, host, &port))
-		return false;
-	if (inet_pton(AF_INET, host, &four) == 1)
-		return (ntohl(four.s_addr) >> 24) == 127;
-	if (inet_pton(AF_INET6, host, &six) == 1)
-		return IN6_IS_ADDR_LOOPBACK(&six);
-	return strcmp(host, "localhost") == 0;
 }

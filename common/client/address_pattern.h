@@ -10,6 +10,5 @@
 #include <stdbool.h>
 
 bool address_matches(const char *pattern, const char *address);
-bool address_is_loopback(const char *address);
 
 #endif

@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/client/address_pattern.h"
 #include "common/client/remote_entries.h"
+#include "common/config/bind.h"
 #include "common/config/config_show.h"
 #include "common/config/term_file.h"
 
@@ -106,7 +107,7 @@ static bool is_own(const struct remote_access *a, const char *address)
 
 static enum db_err check_allowed(const struct remote_access *a, const char *address, struct errmsg *em)
 {
-	if (address_is_loopback(address) || remote_entries_allow(a->entries, address))
+	if (bind_is_loopback_endpoint(address) || remote_entries_allow(a->entries, address))
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "%s: it is neither this cluster's own nor a loopback address, and "

@@ -92,6 +92,19 @@ bool bind_take(char *out, size_t size, const char *text)
 	return bind_is_address(out) || members_host_is_name(out);
 }
 
+const char *bind_split(char *host, size_t size, const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	const size_t len = colon != NULL ? (size_t)(colon - address) : 0;
+	int brackets;
+
+	if (len == 0 || len >= size)
+		return NULL;
+	brackets = address[0] == '[' && colon[-1] == ']';
+	snprintf(host, size, "%.*s", (int)len - 2 * brackets, address + brackets);
+	return colon + 1;
+}
+
 const struct addrinfo *bind_choose(const struct addrinfo *found)
 {
 	const struct addrinfo *a = found;
@@ -205,4 +218,16 @@ bool bind_is_loopback(const char *host)
 		is = IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)(const void *)at->ai_addr)->sin6_addr);
 	freeaddrinfo(found);
 	return is;
+}
+
+bool bind_is_loopback_literal(const char *host)
+{
+	return strcmp(host, "localhost") == 0 || (bind_is_address(host) && bind_is_loopback(host));
+}
+
+bool bind_is_loopback_endpoint(const char *address)
+{
+	char host[NI_MAXHOST];
+
+	return bind_split(host, sizeof(host), address) != NULL && bind_is_loopback_literal(host);
 }

@@ -40,6 +40,8 @@ void bind_explain(char out[BIND_TEXT_MAX], const char *host);
 bool bind_take(char *out, size_t size, const char *text);
 /* The same for the setting "name", in lower case. */
 bool bind_take_name(char *out, size_t size, const char *text);
+/* Copies the host of "host:port", without brackets, and returns the port's text. NULL: no host, or too long a one. */
+const char *bind_split(char *host, size_t size, const char *address);
 bool bind_is_address(const char *host); /* an IPv4 or IPv6 address, without brackets */
 bool bind_is_wildcard(const char *host);
 /* Returns host, or "0.0.0.0" for "::" on a kernel without IPv6. */
@@ -51,5 +53,8 @@ int bind_set_options(int fd, int family);
 bool bind_source_address(char out[INET6_ADDRSTRLEN], const char *bound, const char *peer);
 /* Whether only this machine reaches what listens there. */
 bool bind_is_loopback(const char *host);
+/* The same without DNS, which may be slow, and may answer otherwise later. Of all names only "localhost" is one. */
+bool bind_is_loopback_literal(const char *host);
+bool bind_is_loopback_endpoint(const char *address); /* likewise, for "host:port" */
 
 #endif

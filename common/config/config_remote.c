@@ -184,16 +184,6 @@ static void add_allowed(struct json *object, const struct cluster_config *c, con
 		json_add_string(list, NULL, c->remote.allow[i]);
 }
 
-/* Asks no DNS, because a name may lead elsewhere later. */
-static bool is_loopback(const char *address)
-{
-	char text[CONFIG_REMOTE_ADDRESS_MAX], host[CONFIG_REMOTE_ADDRESS_MAX];
-
-	snprintf(text, sizeof(text), "%.*s", (int)(strrchr(address, ':') - address), address);
-	return strcmp(text, "localhost") == 0 ||
-	       (bind_take(host, sizeof(host), text) && bind_is_address(host) && bind_is_loopback(host));
-}
-
 enum db_err config_check_remote_node(const struct config_remote_node *node, struct errmsg *em)
 {
 	const char *p = node->addresses[0] != '\0' ? node->addresses : node->address;
@@ -201,7 +191,7 @@ enum db_err config_check_remote_node(const struct config_remote_node *node, stru
 
 	for (; *p != '\0' && !node->tls && !node->insecure; p += *p == ',') {
 		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
-		if (!is_loopback(address))
+		if (!bind_is_loopback_endpoint(address))
 			return errmsg_set(
 			    em, DB_INVALID,
 			    "%s: its entry in remote.nodes would send the token unencrypted; add \"tls\" to it, "

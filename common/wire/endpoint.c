@@ -23,22 +23,17 @@
 enum db_err endpoint_resolve(struct endpoint *out, const char *address, bool names, bool passive, struct errmsg *em)
 {
 	struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | (passive ? AI_PASSIVE : 0)};
-	const char *colon = strrchr(address, ':');
+	char host[256];
+	const char *port = bind_split(host, sizeof(host), address);
 	const struct addrinfo *chosen;
 	struct addrinfo *found = NULL;
-	char host[256];
 	int rc;
 
-	if (colon == NULL || colon == address || (size_t)(colon - address) >= sizeof(host))
+	if (port == NULL)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not an address: host:port expected", address);
-	snprintf(host, sizeof(host), "%.*s", (int)(colon - address), address);
-	if (host[0] == '[' && host[strlen(host) - 1] == ']') {
-		host[strlen(host) - 1] = '\0';
-		memmove(host, host + 1, strlen(host));
-	}
 	if (!names && strcmp(host, "localhost") != 0)
 		hints.ai_flags |= AI_NUMERICHOST;
-	rc = getaddrinfo(bind_supported(host), colon + 1, &hints, &found);
+	rc = getaddrinfo(bind_supported(host), port, &hints, &found);
 	if (rc != 0)
 		return errmsg_set(em, DB_INVALID, "\"%s\" cannot be a member's address: %s", address, gai_strerror(rc));
 	chosen = bind_choose(found);

@@ -93,16 +93,10 @@ void peer_list_put(struct buf *out, const struct peer_list *l)
 	buf_put_u8(out, '\0');
 }
 
-/* Names are not looked up, because the caller may be the supervisor's loop. */
-static bool is_loopback_literal(const char *host)
-{
-	return strcmp(host, "localhost") == 0 || (bind_is_address(host) && bind_is_loopback(host));
-}
-
 bool peer_list_is_out_of_reach(const struct peer_list *l, const char *name, const char *bind)
 {
-	for (unsigned i = 0; i < l->count && is_loopback_literal(bind); i++)
-		if (strcmp(l->hosts[i].host, name) != 0 && !is_loopback_literal(l->hosts[i].host))
+	for (unsigned i = 0; i < l->count && bind_is_loopback_literal(bind); i++)
+		if (strcmp(l->hosts[i].host, name) != 0 && !bind_is_loopback_literal(l->hosts[i].host))
 			return true;
 	return false;
 }
