@@ -103,18 +103,9 @@ void work_pulse_end(struct work_pulse *w)
 	atomic_store(&w->since_ms, 0);
 }
 
-static uint64_t run_ns(clockid_t clock)
-{
-	struct timespec used;
-
-	if (clock_gettime(clock, &used) != 0)
-		return 0; /* the thread has ended */
-	return (uint64_t)used.tv_sec * 1000000000u + (uint64_t)used.tv_nsec;
-}
-
 uint64_t work_pulse_stuck_ms(struct work_pulse *w, uint64_t now_ms)
 {
-	uint64_t since_ms = atomic_load(&w->since_ms), step, used_ns, stuck_ms = 0;
+	uint64_t since_ms = atomic_load(&w->since_ms), step, used_us, stuck_ms = 0;
 
 	pthread_mutex_lock(&w->mutex);
 	if (now_ms > w->looked_ms + PULSE_UNSEEN_MS)
@@ -125,10 +116,10 @@ uint64_t work_pulse_stuck_ms(struct work_pulse *w, uint64_t now_ms)
 		return 0;
 	}
 	step = atomic_load(&w->step);
-	used_ns = run_ns(atomic_load(&w->clock));
-	if (step != w->seen_step || used_ns != w->seen_run_ns) {
+	used_us = clock_us(atomic_load(&w->clock));
+	if (step != w->seen_step || used_us != w->seen_run_us) {
 		w->seen_step = step;
-		w->seen_run_ns = used_ns;
+		w->seen_run_us = used_us;
 		w->advanced_ms = now_ms;
 	} else if (now_ms > w->advanced_ms) {
 		stuck_ms = now_ms - w->advanced_ms;

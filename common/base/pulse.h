@@ -48,7 +48,7 @@ struct work_pulse {
 	_Atomic clockid_t clock;   /* of the processor time of the thread that works */
 	pthread_mutex_t mutex;     /* guards the rest: what the looks before have seen */
 	uint64_t seen_step;
-	uint64_t seen_run_ns;
+	uint64_t seen_run_us;
 	uint64_t advanced_ms;
 	uint64_t looked_ms;
 };
