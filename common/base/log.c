@@ -153,12 +153,6 @@ static bool put_field(struct line *l, const char *key, const char *value, bool j
 	return true;
 }
 
-static void put_request(struct line *l, bool json)
-{
-	if (log_request[0] != '\0')
-		put_field(l, "request_id", log_request, json);
-}
-
 static void end(struct line *l, bool json)
 {
 	if (json)
@@ -172,9 +166,7 @@ static void end(struct line *l, bool json)
 
 void log_at(enum log_level level, const char *fmt, ...)
 {
-	bool json = is_json();
 	char text[LOG_TEXT_MAX];
-	struct line l;
 	va_list ap;
 
 	if (!log_is_wanted(level))
@@ -182,15 +174,7 @@ void log_at(enum log_level level, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	begin(&l, level, json);
-	if (json) {
-		put_text(&l, ",\"text\":");
-		put_quoted(&l, text);
-	} else {
-		put_text(&l, text);
-	}
-	put_request(&l, json);
-	end(&l, json);
+	log_event(level, text, NULL, 0);
 }
 
 void log_event(enum log_level level, const char *event, const struct log_field *fields, size_t count)
@@ -202,10 +186,12 @@ void log_event(enum log_level level, const char *event, const struct log_field *
 	if (!log_is_wanted(level))
 		return;
 	begin(&l, level, json);
-	put_text(&l, json ? ",\"text\":\"" : "");
-	put_text(&l, event);
-	put_text(&l, json ? "\"" : "");
-	put_request(&l, json); /* first: long fields may be cut */
+	if (json)
+		put_field(&l, "text", event, json);
+	else
+		put_text(&l, event);
+	if (log_request[0] != '\0') /* first: long fields may be cut */
+		put_field(&l, "request_id", log_request, json);
 	for (i = 0; i < count; i++)
 		if (!put_field(&l, fields[i].key, fields[i].value, json))
 			break;
