@@ -13,37 +13,10 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/partition/key.h"
 #include "federation/scan/scan_range.h"
 
 /* ---- hashing */
-
-/* So that an integer and a real that are equal have the same. */
-static uint64_t hash_real(double v)
-{
-	int64_t i;
-
-	if (v >= -9223372036854775808.0 && v < 9223372036854775808.0) {
-		i = (int64_t)v;
-		if ((double)i == v)
-			return XXH3_64bits_withSeed(&i, sizeof(i), QUERY_INTEGER);
-	}
-	return XXH3_64bits_withSeed(&v, sizeof(v), QUERY_REAL);
-}
-
-/* NOCASE compares up to a NUL, then lengths. */
-static uint64_t hash_nocase(const char *bytes, size_t len)
-{
-	uint64_t hash = len;
-	char folded[64];
-	size_t i = 0, n;
-
-	do {
-		for (n = 0; n < sizeof(folded) && i < len && bytes[i] != '\0'; n++, i++)
-			folded[n] = bytes[i] >= 'A' && bytes[i] <= 'Z' ? (char)(bytes[i] + 32) : bytes[i];
-		hash = XXH3_64bits_withSeed(folded, n, hash);
-	} while (n == sizeof(folded));
-	return hash;
-}
 
 enum text_number { TEXT_NO_NUMBER, TEXT_INTEGER, TEXT_INEXACT_NUMBER };
 
@@ -86,31 +59,16 @@ bool remote_text_is_integer(const struct query_value *v)
 	return v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) == TEXT_INTEGER;
 }
 
+/* key_hash() unites an integer with an equal real, and the texts that any of SQLite's collations finds equal. */
 static uint64_t hash_value(const struct query_value *v, const char *collation)
 {
-	int64_t integer;
-	size_t len;
+	struct query_value number = {.type = QUERY_INTEGER};
 
-	switch (v->type) {
-	case QUERY_INTEGER:
-		return XXH3_64bits_withSeed(&v->integer, sizeof(v->integer), QUERY_INTEGER);
-	case QUERY_REAL:
-		return hash_real(v->real);
-	case QUERY_TEXT:
-		if (number_in(v, &integer) == TEXT_INTEGER)
-			return XXH3_64bits_withSeed(&integer, sizeof(integer), QUERY_INTEGER);
-		len = v->data.len;
-		if (collation[0] == 'N')
-			return hash_nocase(v->data.bytes, len);
-		while (collation[0] == 'R' && len > 0 && v->data.bytes[len - 1] == ' ')
-			len--;
-		return XXH3_64bits_withSeed(v->data.bytes, len, QUERY_TEXT);
-	case QUERY_BLOB:
-		return XXH3_64bits_withSeed(v->data.bytes, v->data.len, QUERY_BLOB);
-	case QUERY_NULL:
-		break;
-	}
-	return 0;
+	if (v->type == QUERY_TEXT && number_in(v, &number.integer) == TEXT_INTEGER)
+		return key_hash(&number);
+	if (v->type == QUERY_TEXT && strcmp(collation, "BINARY") == 0)
+		return XXH3_64bits(v->data.bytes, v->data.len);
+	return key_hash(v);
 }
 
 /* No hash is known to unite the texts that an extension's collation treats as equal. */
