@@ -11,18 +11,23 @@ struct respelling {
 	const char *copied; /* the text before it is in out */
 };
 
+void sql_put_backticked(struct buf *out, const struct sql_token *name)
+{
+	buf_put_u8(out, '`');
+	for (const char *p = name->start + 1; p < name->end - 1; p += *p == '"' ? 2 : 1) {
+		if (*p == '`')
+			buf_put_u8(out, '`');
+		buf_put(out, p, 1);
+	}
+	buf_put_u8(out, '`');
+}
+
 static void respell_name(struct respelling *r, const struct sql_token *t)
 {
 	if (*t->start != '"')
 		return;
 	buf_put(r->out, r->copied, (size_t)(t->start - r->copied));
-	buf_put_u8(r->out, '`');
-	for (const char *p = t->start + 1; p < t->end - 1; p += *p == '"' ? 2 : 1) {
-		if (*p == '`')
-			buf_put_u8(r->out, '`');
-		buf_put(r->out, p, 1);
-	}
-	buf_put_u8(r->out, '`');
+	sql_put_backticked(r->out, t);
 	r->copied = t->end;
 }
 

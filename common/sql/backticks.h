@@ -10,9 +10,11 @@
 #define GRIZZLY_COMMON_SQL_BACKTICKS_H
 
 #include "common/base/buf.h"
+#include "common/sql/lexer.h"
 
 /* Appends one statement and a NUL. With trusts_schema, a definition keeps all its quotes. False: nothing would change,
  * and nothing was appended. */
 bool sql_put_with_backticks(struct buf *out, const char *sql, bool trusts_schema);
+void sql_put_backticked(struct buf *out, const struct sql_token *name); /* which is in double quotes */
 
 #endif

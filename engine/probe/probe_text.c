@@ -7,6 +7,7 @@
 
 #include "common/api/answer.h"
 #include "common/base/array.h"
+#include "common/sql/backticks.h"
 #include "common/sql/outline.h"
 #include "engine/probe/parameters.h"
 
@@ -266,20 +267,10 @@ static bool quotes_one_word(const struct sql_token *t)
  * it for a string and missing what that column reads. */
 static void put_token(struct rewriter *r, const struct sql_token *t)
 {
-	struct buf *out = &r->out->text;
-	char *name = NULL;
-
-	if (r->may_name_columns && *t->start == '"' && !quotes_one_word(t) && (name = sql_token_name(t)) == NULL)
-		out->failed = true;
-	if (name == NULL) {
-		buf_put(out, t->start, (size_t)(t->end - t->start));
-	} else {
-		buf_put_u8(out, '`');
-		for (const char *p = name; *p != '\0'; p++)
-			buf_put(out, *p == '`' ? "``" : p, *p == '`' ? 2 : 1);
-		buf_put_u8(out, '`');
-	}
-	sqlite3_free(name);
+	if (r->may_name_columns && *t->start == '"' && !quotes_one_word(t))
+		sql_put_backticked(&r->out->text, t);
+	else
+		buf_put(&r->out->text, t->start, (size_t)(t->end - t->start));
 }
 
 void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/sql/backticks.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 
@@ -83,17 +84,11 @@ void select_put_strict(struct buf *out, struct sql_lexer text)
 	const char *copied = text.p;
 
 	for (struct sql_token t; sql_token_next(&text, &t);) {
-		char *name;
-
 		if (*t.start != '"' || t.end - t.start < 2)
 			continue;
-		name = sql_token_name(&t);
-		out->failed |= name == NULL;
 		buf_printf(out, "%.*s ", (int)(t.start - copied), copied);
-		if (name != NULL)
-			sql_put_quoted(out, name, strlen(name), '`');
+		sql_put_backticked(out, &t);
 		buf_put_u8(out, ' ');
-		sqlite3_free(name);
 		copied = t.end;
 	}
 	buf_put(out, copied, (size_t)(text.end - copied));
