@@ -345,6 +345,14 @@ bool sql_token_next_outer(struct sql_lexer *l, struct sql_token *t)
 	return true;
 }
 
+bool sql_next_parameter(struct sql_lexer *l, struct sql_token *t)
+{
+	while (sql_token_next(l, t))
+		if (t->kind == SQL_TOKEN_VARIABLE)
+			return true;
+	return false;
+}
+
 struct sql_token sql_token_take(struct sql_lexer *l)
 {
 	struct sql_token t;

@@ -88,6 +88,7 @@ enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errm
 bool sql_token_next(struct sql_lexer *l, struct sql_token *t);
 /* The same, but after an opening parenthesis the lexer moves on past the matching one. */
 bool sql_token_next_outer(struct sql_lexer *l, struct sql_token *t);
+bool sql_next_parameter(struct sql_lexer *l, struct sql_token *t); /* skips all other tokens */
 /* The next token, for callers that treat a malformed reference like a valid one. */
 struct sql_token sql_token_take(struct sql_lexer *l);
 

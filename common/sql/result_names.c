@@ -50,12 +50,7 @@ static bool may_be_rewritten(const char *column, const char *end)
 
 bool sql_has_parameter(const char *column, const char *end)
 {
-	struct sql_lexer l = {column, end};
-
-	for (struct sql_token t; sql_token_next(&l, &t);)
-		if (t.kind == SQL_TOKEN_VARIABLE)
-			return true;
-	return false;
+	return sql_next_parameter(&(struct sql_lexer){column, end}, &(struct sql_token){0});
 }
 
 /* Whether the text may itself use the name of a column that has a parameter, a call or a subquery. */

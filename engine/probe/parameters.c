@@ -34,25 +34,29 @@ void parameters_put(struct buf *out, int index)
 	json_put_int(out, index);
 }
 
+bool parameters_copy_to_next(struct buf *out, struct sql_lexer *text, struct sql_token *t)
+{
+	const char *start = text->p;
+	const bool found = sql_next_parameter(text, t);
+
+	buf_put(out, start, (size_t)((found ? t->start : text->end) - start));
+	return found;
+}
+
 void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len)
 {
 	struct buf named = {0};
 	struct sql_lexer l;
-	int highest = 0, index;
+	int highest = 0;
 
 	sql_put_with_parameter_names(&named, (struct sql_lexer){sql, sql + len});
 	l = sql_span(&named);
-	sql = l.p;
-	for (struct sql_token t; sql_token_next(&l, &t);) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		index = parameters_index(&t, stmt, &highest);
-		buf_put(out, sql, (size_t)(t.start - sql));
+	for (struct sql_token t; parameters_copy_to_next(out, &l, &t);) {
+		const int index = parameters_index(&t, stmt, &highest);
+
 		parameters_put(out, index);
 		out->failed = out->failed || index < 0;
-		sql = t.end;
 	}
-	buf_put(out, sql, (size_t)(l.end - sql));
 	buf_put_u8(out, '\0');
 	out->failed |= named.failed;
 	buf_fini(&named);

@@ -18,6 +18,8 @@ int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest
 const struct query_value *parameters_value(const struct sql_token *t, const struct query_param *params);
 
 void parameters_put(struct buf *out, int index); /* as ?N */
+/* Appends the text before the next parameter, and takes that. False: there is none, and all is appended. */
+bool parameters_copy_to_next(struct buf *out, struct sql_lexer *text, struct sql_token *t);
 
 /* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters, and a NUL.
  * Columns that are named after a parameter keep their names. */

@@ -11,18 +11,6 @@
 #define SEARCHED_MAX  4000 /* occurrences among which a name is searched; it bounds the time */
 #define TAKEN_UNKNOWN SIZE_MAX
 
-/* Appends the text before the next parameter, and takes that. False: there is none, and all is appended. */
-static bool copy_to_parameter(struct buf *out, struct sql_lexer *text, struct sql_token *t)
-{
-	const char *start = text->p;
-	bool found = false;
-
-	while (!found && sql_token_next(text, t))
-		found = t->kind == SQL_TOKEN_VARIABLE;
-	buf_put(out, start, (size_t)((found ? t->start : text->end) - start));
-	return found;
-}
-
 static int find_index(const struct numbered_text *n, const struct sql_token *t, int *highest)
 {
 	if (*t->start == '?')
@@ -69,7 +57,7 @@ bool numbered_text_read(struct numbered_text *n, struct sql_lexer sql, const str
 	if (n->occurrences == NULL || n->values == NULL)
 		return false;
 	binder_init(&binder, from);
-	while (copy_to_parameter(&n->text, &sql, &t)) {
+	while (parameters_copy_to_next(&n->text, &sql, &t)) {
 		const struct occurrence o = {t, find_index(n, &t, &highest)};
 		const struct query_param *param;
 
@@ -110,7 +98,7 @@ const struct query_value *numbered_text_value(const struct numbered_text *n, con
 
 void numbered_text_restore(struct buf *out, const struct numbered_text *n, struct sql_lexer text)
 {
-	for (struct sql_token t; copy_to_parameter(out, &text, &t);) {
+	for (struct sql_token t; parameters_copy_to_next(out, &text, &t);) {
 		const struct sql_token *spelling = &n->occurrences[position_of(n, &t)].spelling;
 
 		buf_put(out, spelling->start, (size_t)(spelling->end - spelling->start));
@@ -120,7 +108,7 @@ void numbered_text_restore(struct buf *out, const struct numbered_text *n, struc
 /* A plain number would mean a column in ORDER BY. */
 void numbered_text_put_unbound(struct buf *out, struct sql_lexer text)
 {
-	for (struct sql_token t; copy_to_parameter(out, &text, &t);)
+	for (struct sql_token t; parameters_copy_to_next(out, &text, &t);)
 		buf_puts(out, "(0+1)");
 }
 
@@ -129,9 +117,7 @@ bool numbered_text_put_placeholder(struct buf *out, const char *before, struct s
 {
 	bool found = false;
 
-	for (struct sql_token t; sql_token_next(&removed, &t);) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
+	for (struct sql_token t; sql_next_parameter(&removed, &t);) {
 		if (!found)
 			buf_printf(out, "%s NOT (0 AND 0 IN (0", before);
 		buf_printf(out, ",%.*s ", (int)(t.end - t.start), t.start);

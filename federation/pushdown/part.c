@@ -8,6 +8,7 @@
 #include "common/base/array.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
+#include "engine/probe/parameters.h"
 #include "engine/query/conn.h"
 #include "federation/schema/schema_local.h"
 
@@ -212,12 +213,9 @@ bool part_can_bind(const struct pushdown *p, struct sql_lexer text)
 {
 	size_t count = 0, bytes = 0;
 
-	for (struct sql_token t; sql_token_next(&text, &t);) {
-		const struct query_value *v;
+	for (struct sql_token t; sql_next_parameter(&text, &t);) {
+		const struct query_value *v = numbered_text_value(p->statement, &t);
 
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		v = numbered_text_value(p->statement, &t);
 		bytes += v->type == QUERY_TEXT || v->type == QUERY_BLOB ? v->data.len : 0;
 		if (++count > PARAMS_MAX || bytes > PARAM_BYTES_MAX || remote_text_is_odd(v))
 			return false;
@@ -229,19 +227,14 @@ bool part_bind(const struct pushdown *p, struct remote_schema *schema, char **sq
 {
 	struct sql_lexer l = sql_span(text);
 	struct buf bound = {0}, sent = {0};
-	const char *copied = l.p;
 
 	if (text->failed || !part_can_bind(p, l))
 		return false;
-	for (struct sql_token t; sql_token_next(&l, &t);) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		buf_printf(&bound, "%.*s?%zu", (int)(t.start - copied), copied, schema->param_count + 1);
-		copied = t.end;
+	for (struct sql_token t; parameters_copy_to_next(&bound, &l, &t);) {
+		buf_printf(&bound, "?%zu", schema->param_count + 1);
 		buf_puts(&schema->params, schema->param_count++ > 0 ? "," : "");
 		json_put_value(&schema->params, numbered_text_value(p->statement, &t));
 	}
-	buf_put(&bound, copied, (size_t)(l.end - copied));
 	if (!bound.failed) {
 		part_put_remote(&sent, p, sql_span(&bound));
 		buf_put_u8(&sent, '\0');

@@ -84,16 +84,12 @@ static int compare_names(const void *left, const void *right)
 /* False: the text has no further one. */
 static bool next_variable(struct sql_lexer *lexer, struct name *name)
 {
-	struct sql_token token;
+	struct sql_token t;
 
-	while (sql_token_next(lexer, &token)) {
-		if (token.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		*name = (struct name){
-		    .sign = *token.start, .text = token.start + 1, .len = (size_t)(token.end - token.start) - 1};
-		return true;
-	}
-	return false;
+	if (!sql_next_parameter(lexer, &t))
+		return false;
+	*name = (struct name){.sign = *t.start, .text = t.start + 1, .len = (size_t)(t.end - t.start) - 1};
+	return true;
 }
 
 static void collect_names(struct buf *names, const struct json_value *sql)

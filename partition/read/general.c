@@ -262,18 +262,11 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 /* Appends the text with the values of its parameters in their places, and a NUL. */
 static void put_with_values(struct buf *out, struct sql_lexer l, const struct query_param *params)
 {
-	const char *copied = l.p;
-	struct sql_token t;
-
-	while (sql_token_next(&l, &t)) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		buf_printf(out, "%.*s(", (int)(t.start - copied), copied);
+	for (struct sql_token t; parameters_copy_to_next(out, &l, &t);) {
+		buf_put_u8(out, '(');
 		sql_put_value(out, parameters_value(&t, params), 'x', NULL);
 		buf_put_u8(out, ')');
-		copied = t.end;
 	}
-	buf_put(out, copied, (size_t)(l.end - copied));
 	buf_put_u8(out, '\0');
 }
 

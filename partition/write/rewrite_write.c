@@ -39,16 +39,8 @@ void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause
 		return;
 	buf_puts(&d->sql, " ");
 	write_form_quote_with(&d->sql, &clause);
-	const char *copied = clause.p;
-
-	for (struct sql_token t; sql_token_next(&clause, &t);) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		buf_put(&d->sql, copied, (size_t)(t.start - copied));
+	for (struct sql_token t; parameters_copy_to_next(&d->sql, &clause, &t);)
 		draft_put_param(d, "?", *parameters_value(&t, r->plan->statement.params));
-		copied = t.end;
-	}
-	buf_put(&d->sql, copied, (size_t)(clause.end - copied));
 }
 
 void draft_put_param(struct draft *d, const char *sql, struct query_value value)
