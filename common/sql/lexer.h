@@ -42,6 +42,8 @@ struct sql_lexer {
 	const char *p, *end;
 };
 
+#define SPAN(l) (int)((l).end - (l).p), (l).p /* the arguments for "%.*s" */
+
 /* ---- characters; the splitter shares these rules */
 
 /* If a quote or a comment begins at p, returns the text that closes it; else NULL. */

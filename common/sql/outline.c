@@ -114,6 +114,21 @@ struct sql_lexer sql_take_clause(struct sql_lexer *l, const char *keyword, unsig
 	return sql_take_keyword(l, keyword) ? sql_take_until(l, stops) : (struct sql_lexer){l->p, l->p};
 }
 
+struct sql_limit sql_split_limit(struct sql_lexer clause)
+{
+	struct sql_lexer rest = clause;
+
+	for (struct sql_token t; sql_token_next_outer(&rest, &t);) {
+		struct sql_lexer first = {clause.p, t.start};
+
+		if (sql_token_is_mark(&t, ','))
+			return (struct sql_limit){sql_take_until(&rest, 0), sql_take_until(&first, 0)};
+		if (sql_token_is_word(&t, "OFFSET"))
+			return (struct sql_limit){sql_take_until(&first, 0), sql_take_until(&rest, 0)};
+	}
+	return (struct sql_limit){clause, {clause.end, clause.end}};
+}
+
 /* ---- lists */
 
 bool sql_take_inside(struct sql_lexer *l, struct sql_lexer *inside)

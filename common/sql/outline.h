@@ -56,6 +56,12 @@ static inline bool clause_is_empty(struct sql_lexer span)
 	return span.p == span.end;
 }
 
+struct sql_limit {
+	struct sql_lexer count, offset; /* the offset may be empty */
+};
+
+struct sql_limit sql_split_limit(struct sql_lexer clause); /* which lacks the keyword LIMIT */
+
 /* ---- lists */
 
 /* Takes parentheses, if they come next, and sets *inside to their content. */

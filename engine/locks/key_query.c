@@ -11,8 +11,6 @@
 
 #define STOP_AT_END (STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING))
 
-#define SPAN(l) (int)((l).end - (l).p), (l).p
-
 void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause)
 {
 	if (form > q->form)
@@ -274,24 +272,14 @@ bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q)
 /* Query builders send OFFSET 0 with every LIMIT. The sum reads a text such as '2e1' as LIMIT does, unlike a CAST. */
 void key_query_put_limit(struct buf *out, const struct key_query *q)
 {
-	const struct sql_lexer limit = q->limit;
-	struct sql_lexer second = limit;
+	const struct sql_limit limit = sql_split_limit(q->limit);
 
-	if (clause_is_empty(limit)) {
+	if (clause_is_empty(q->limit))
 		buf_puts(out, "-1");
-		return;
-	}
-	for (struct sql_token t; sql_token_next_outer(&second, &t);) {
-		const struct sql_lexer first = {limit.p, t.start};
-		const bool is_comma = sql_token_is_mark(&t, ',');
-
-		if (is_comma || sql_token_is_word(&t, "OFFSET")) {
-			buf_printf(out, "CASE WHEN (%.*s) + 0 <= 0 THEN (%.*s) + 0 END",
-				   SPAN(is_comma ? first : second), SPAN(is_comma ? second : first));
-			return;
-		}
-	}
-	buf_printf(out, "(%.*s) + 0", SPAN(limit));
+	else if (clause_is_empty(limit.offset))
+		buf_printf(out, "(%.*s) + 0", SPAN(limit.count));
+	else
+		buf_printf(out, "CASE WHEN (%.*s) + 0 <= 0 THEN (%.*s) + 0 END", SPAN(limit.offset), SPAN(limit.count));
 }
 
 void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter)

@@ -21,21 +21,6 @@ static bool selects_by_key(const struct select_scope *scope)
 	return false;
 }
 
-/* 0: it is unknown or large. */
-static uint64_t read_number(const struct pushdown *p, const struct select_form *f, struct token_range r)
-{
-	return r.to == r.from + 1 ? page_read_limit(select_span(f, r), p->statement->values) : 0;
-}
-
-static uint64_t read_offset(const struct pushdown *p, const struct select_form *f)
-{
-	const struct token_range clause = f->clauses[CLAUSE_LIMIT];
-
-	if (select_is_mark(f, clause.from + 1, ','))
-		return read_number(p, f, (struct token_range){clause.from, clause.from + 1});
-	return read_number(p, f, (struct token_range){clause.from + 2, clause.to});
-}
-
 static struct remote_table *add_table(struct pushdown *p, const struct named_table *first, struct sql_lexer subquery)
 {
 	struct remote_table *table = NULL;
@@ -82,7 +67,7 @@ bool page_push(struct pushdown *p, struct outer_scope *outer, bool may_guess)
 	if (first == NULL || !page_has_form(f) || !part_has_local_encoding(p, first->schema) ||
 	    selects_by_key(&outer->scope))
 		return false;
-	limit = read_number(p, f, page_find_limit(f));
+	limit = page_read_limit(select_limit(f).count, p->statement->values);
 	if (page_is_guess(f) && (!may_guess || limit == 0))
 		return false;
 	ties = first->schema->version_form == REMOTE_VERSION_CLUSTER ? PAGE_TIES_STABLE : PAGE_TIES_VARY;
@@ -96,7 +81,9 @@ bool page_push(struct pushdown *p, struct outer_scope *outer, bool may_guess)
 	if (limit > 0)
 		atomic_store(&table->schema->rows, limit);
 	if (page_is_guess(f)) {
-		table->guess = (struct remote_guess){.needed = limit, .asked = 2 * (limit + read_offset(p, f))};
+		const uint64_t offset = page_read_limit(select_limit(f).offset, p->statement->values);
+
+		table->guess = (struct remote_guess){.needed = limit, .asked = 2 * (limit + offset)};
 		p->q->holds_output = true;
 	}
 	replace(p, f, table);

@@ -281,7 +281,7 @@ static void put_from(struct buf *out, const struct candidate *c, struct remote_t
 		return;
 	}
 	if (c->is_simple && !range_is_empty(f->clauses[CLAUSE_LIMIT]))
-		limit = page_read_limit(select_span(f, page_find_limit(f)), NULL);
+		limit = page_read_limit(select_limit(f).count, NULL);
 	table->numbered = true;
 	sql_put_name(out, " FROM (SELECT * FROM ", table->module);
 	buf_printf(out, " LIMIT %lld OFFSET 0)", limit > 0 ? (long long)limit : -1);

@@ -58,33 +58,21 @@ void select_put(struct buf *out, const struct select_form *f, struct token_range
 	buf_put(out, span.p, (size_t)(span.end - span.p));
 }
 
+struct sql_limit select_limit(const struct select_form *f)
+{
+	return sql_split_limit(select_span(f, f->clauses[CLAUSE_LIMIT]));
+}
+
 /* The CAST keeps a sum that overflows an integer. */
 void select_put_total_limit(struct buf *out, const struct select_form *f)
 {
-	const struct token_range clause = f->clauses[CLAUSE_LIMIT];
-	struct token_range limit, offset;
-	size_t i = clause.from;
+	const struct sql_limit limit = select_limit(f);
 
-	while (i < clause.to && !select_is_mark(f, i, ',') && !select_is_word(f, i, "OFFSET"))
-		i = f->tokens[i].next;
-	buf_puts(out, " LIMIT ");
-	if (i == clause.to) {
-		select_put(out, f, clause);
-		return;
-	}
-	limit = (struct token_range){clause.from, i};
-	offset = (struct token_range){i + 1, clause.to};
-	if (select_is_mark(f, i, ',')) {
-		limit = offset;
-		offset = (struct token_range){clause.from, i};
-	}
-	buf_puts(out, "iif(0 + (");
-	select_put(out, f, limit);
-	buf_puts(out, ") < 0, -1, CAST(0 + (");
-	select_put(out, f, limit);
-	buf_puts(out, ") + max(0, 0 + (");
-	select_put(out, f, offset);
-	buf_puts(out, ")) AS INT))");
+	if (clause_is_empty(limit.offset))
+		buf_printf(out, " LIMIT %.*s", SPAN(limit.count));
+	else
+		buf_printf(out, " LIMIT iif(0 + (%.*s) < 0, -1, CAST(0 + (%.*s) + max(0, 0 + (%.*s)) AS INT))",
+			   SPAN(limit.count), SPAN(limit.count), SPAN(limit.offset));
 }
 
 bool select_subquery_at(const struct select_form *f, size_t i)

@@ -84,6 +84,7 @@ bool select_take_term(const struct select_form *f, struct token_range *list, str
 /* These return or append the text of a range. */
 struct sql_lexer select_span(const struct select_form *f, struct token_range r);
 void select_put(struct buf *out, const struct select_form *f, struct token_range r);
+struct sql_limit select_limit(const struct select_form *f);
 /* Appends a LIMIT clause that also lets those rows pass which the SELECT's OFFSET skips. */
 void select_put_total_limit(struct buf *out, const struct select_form *f);
 

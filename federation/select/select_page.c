@@ -109,14 +109,6 @@ static bool is_ordered_by_key(const struct join *j)
 	return count > 0 && count <= KEY_COLUMNS_MAX && j->ordered_keys == ((uint64_t)1 << count) - 1;
 }
 
-struct token_range page_find_limit(const struct select_form *f)
-{
-	const struct token_range clause = f->clauses[CLAUSE_LIMIT];
-	const size_t i = clause.from + (select_is_mark(f, clause.from + 1, ',') ? 2 : 0);
-
-	return (struct token_range){i, i + 1 == clause.to || select_is_word(f, i + 1, "OFFSET") ? i + 1 : i};
-}
-
 bool page_take_integer(struct sql_lexer *l, const struct query_param *params, int64_t *number)
 {
 	const char *start = sql_skip_space(l->p, l->end);
@@ -142,7 +134,9 @@ uint64_t page_read_limit(struct sql_lexer text, const struct query_param *params
 {
 	int64_t limit;
 
-	return page_take_integer(&text, params, &limit) && limit > 0 && limit <= GUESSED_ROWS_MAX ? (uint64_t)limit : 0;
+	if (!page_take_integer(&text, params, &limit) || !clause_is_empty(text))
+		return 0;
+	return limit > 0 && limit <= GUESSED_ROWS_MAX ? (uint64_t)limit : 0;
 }
 
 /* ---- the subquery */
@@ -249,7 +243,7 @@ bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *
 	const struct select_form *f = &scope->f;
 	struct join j = {.db = db, .scope = scope, .f = f, .first = scope->tables[0], .is_guess = page_is_guess(f)};
 
-	if (j.is_guess && (range_is_empty(page_find_limit(f)) || !joins_to_one(&j)))
+	if (j.is_guess && !joins_to_one(&j))
 		return false;
 	return !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(&j) &&
 	       put_subquery(out, &j) && (!j.is_guess || ties == PAGE_TIES_STABLE || is_ordered_by_key(&j)) &&

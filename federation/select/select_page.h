@@ -27,15 +27,13 @@ enum page_ties {
 /* Whether a plain SELECT has a LIMIT, and no DISTINCT or groups. The other functions need such a form. */
 bool page_has_form(const struct select_form *f);
 bool page_is_guess(const struct select_form *f);
-/* Fills an empty buffer with the subquery. The first table is known, and the caller rules out random functions.
- * False: the LIMIT cannot be applied, or memory is short. */
+/* Fills an empty buffer with the subquery. The first table is known. The caller rules out random functions, and uses a
+ * guess only if page_read_limit() accepts its LIMIT. False: the LIMIT cannot be applied, or memory is short. */
 bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope, enum page_ties ties);
 
 /* Takes an integer of LIMIT or OFFSET, or a parameter that has one as its value. params may be NULL. */
 bool page_take_integer(struct sql_lexer *l, const struct query_param *params, int64_t *number);
-/* The LIMIT if that is one token, and otherwise an empty range. */
-struct token_range page_find_limit(const struct select_form *f);
-/* The value of that token. params may be NULL. 0: it is not a plain number, or is too large for a guess. */
+/* The value of LIMIT or OFFSET. params may be NULL. 0: it is not a plain number, or is too large for a guess. */
 uint64_t page_read_limit(struct sql_lexer text, const struct query_param *params);
 
 #endif

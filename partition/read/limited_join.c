@@ -82,7 +82,7 @@ static bool compose(struct buf *out, const struct select_context *context, struc
 		put_select(&text, &s.f, sql_span(&subquery));
 	ok = ok && !text.failed && select_is_uncorrelated(context->db, sql_span(&text));
 	if (ok && page_is_guess(&s.f))
-		select_put(out, &s.f, page_find_limit(&s.f));
+		buf_printf(out, "%.*s", SPAN(select_limit(&s.f).count));
 	buf_put_u8(out, '\0');
 	buf_put(out, text.data, text.len);
 	buf_fini(&subquery);
