@@ -4,7 +4,7 @@
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
 
-/* SQLite accepts a name that no column has only for the rowid. */
+/* A column hides the name of the rowid that it has. */
 static bool names_rowid(struct sql_lexer item, const struct sql_table *table)
 {
 	const struct sql_token name = sql_token_take(&item);
@@ -12,7 +12,7 @@ static bool names_rowid(struct sql_lexer item, const struct sql_table *table)
 	for (size_t i = 0; i < table->all_count; i++)
 		if (sql_token_is_named(&name, table->all[i].name))
 			return (int)i == table->rowid_cid;
-	return true;
+	return sql_token_names_rowid(&name);
 }
 
 int insert_key_position(const struct sql_outline *f, const struct sql_table *table)

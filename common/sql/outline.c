@@ -158,6 +158,16 @@ bool sql_list_has_name(struct sql_lexer list, const struct sql_token *name)
 	return false;
 }
 
+int sql_list_position(struct sql_lexer list, const char *name)
+{
+	struct sql_lexer item;
+
+	for (int i = 0; sql_take_item(&list, &item); i++)
+		if (sql_take_name(&item, name))
+			return i;
+	return -1;
+}
+
 bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row)
 {
 	return (sql_take_mark(source, ',') || sql_take_keyword(source, "VALUES")) && sql_take_inside(source, row);

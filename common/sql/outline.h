@@ -70,6 +70,7 @@ bool sql_take_inside(struct sql_lexer *l, struct sql_lexer *inside);
 bool sql_take_item(struct sql_lexer *list, struct sql_lexer *item);
 /* Whether the list has this name outside parentheses. */
 bool sql_list_has_name(struct sql_lexer list, const struct sql_token *name);
+int sql_list_position(struct sql_lexer list, const char *name); /* of the first item that begins with it, or -1 */
 /* Takes the next row of `VALUES (…), (…)`, and sets *row to the list of its values. False: no row follows; *source is
  * then empty unless it is more than a list of rows. */
 bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row);

@@ -71,9 +71,8 @@ bool scope_is_in_earlier_table(const struct select_scope *s, const struct column
 
 bool scope_is_joined(const struct select_scope *s, const struct column_ref *ref)
 {
-	for (struct sql_lexer list = s->f.tables[ref->table].using, item; sql_take_item(&list, &item);)
-		if (sql_take_name(&item, ref->column->name))
-			return true;
+	if (sql_list_position(s->f.tables[ref->table].using, ref->column->name) >= 0)
+		return true;
 	return s->f.tables[ref->table].is_natural && scope_is_in_earlier_table(s, ref);
 }
 

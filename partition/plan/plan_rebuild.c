@@ -33,7 +33,7 @@ static bool reads_from(struct sql_lexer statement, const char *table)
 static void read_statement(struct sequel *s, struct sql_lexer l, const char *copy, const struct catalog_table *table)
 {
 	const struct sql_outline head = sql_outline_head(l.p, l.end);
-	struct sql_lexer columns, column;
+	struct sql_lexer columns;
 	struct partition_alter alter;
 	struct sql_token t;
 
@@ -50,10 +50,7 @@ static void read_statement(struct sequel *s, struct sql_lexer l, const char *cop
 		continue;
 	if (!(sql_take_name(&l, copy) || sql_take_name(&l, table->name)) || !sql_take_inside(&l, &columns))
 		return;
-	while (sql_take_item(&columns, &column))
-		if (sql_take_name(&column, table->key))
-			return;
-	s->adds_unique = true;
+	s->adds_unique |= sql_list_position(columns, table->key) < 0;
 }
 
 static struct sequel look_ahead(const struct plan_walk *walk, const char *copy, const struct catalog_table *table)

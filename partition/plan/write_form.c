@@ -9,43 +9,20 @@
 /* ---- reading */
 
 /* If a column is named twice, SQLite takes the last value for the rowid, and the first for any other column. */
-static int position_of(struct sql_lexer columns, const char *name, bool is_rowid)
-{
-	struct sql_lexer item;
-	int found = -1;
-
-	for (int i = 0; (found < 0 || is_rowid) && sql_take_item(&columns, &item); i++)
-		found = sql_take_name(&item, name) ? i : found;
-	return found;
-}
-
 int write_form_find_columns(const struct sql_outline *f, sqlite3 *db, const struct catalog_table *table, int *key,
 			    int *id)
 {
-	/* The columns that take values, and then the names of the rowid that no column has. */
-	static const char sql[] = "SELECT name, cid FROM pragma_table_xinfo(?1, 'main') WHERE hidden = 0 UNION ALL "
-				  "SELECT column1, ?2 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) WHERE ?2 >= 0 AND "
-				  "column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(?1, 'main'))";
-	struct sql_cursor q;
+	struct sql_table t;
+	const int rc = sql_table_read_columns(&t, db, "main", table->name);
+	const bool has_values = rc == SQLITE_OK && !clause_is_empty(f->source);
 
-	*key = position_of(f->columns, table->key, table->key_cid == table->id_cid);
-	*id = table->id != NULL ? position_of(f->columns, table->id, true) : -1;
-	if (clause_is_empty(f->source) ||
-	    (!clause_is_empty(f->columns) && position_of(f->columns, "rowid", true) < 0 &&
-	     position_of(f->columns, "oid", true) < 0 && position_of(f->columns, "_rowid_", true) < 0))
-		return SQLITE_OK;
-	q = sql_open(db, "%s", sql);
-	sql_bind_text(&q, table->name);
-	sql_bind_int(&q, clause_is_empty(f->columns) ? -1 : table->id_cid);
-	for (int i = 0; sql_next(&q); i++) {
-		const char *name = sql_text(&q, 0);
-		int64_t cid = sql_int(&q, 1);
-		int position = clause_is_empty(f->columns) ? i : position_of(f->columns, name, cid == table->id_cid);
-
-		*key = cid == table->key_cid && position > *key ? position : *key;
-		*id = cid == table->id_cid && position > *id ? position : *id;
-	}
-	return sql_close(&q);
+	*id = has_values && table->id != NULL ? insert_key_position(f, &t) : -1;
+	*key = table->key_cid == table->id_cid ? *id : sql_list_position(f->columns, table->key);
+	for (size_t i = 0; has_values && clause_is_empty(f->columns) && i < t.count; i++)
+		if (t.columns[i].cid == table->key_cid)
+			*key = (int)i;
+	sql_table_fini(&t);
+	return rc;
 }
 
 static bool declares_replace(const char *create, const char *column)

@@ -505,16 +505,6 @@ static int append_column(struct rewrite *r, const char *name)
 	return (int)r->width++;
 }
 
-static bool has_column(struct sql_lexer columns, const char *name)
-{
-	struct sql_lexer column;
-
-	while (sql_take_item(&columns, &column))
-		if (sql_take_name(&column, name))
-			return true;
-	return false;
-}
-
 /* If each partition has its own seed, the copies of a reference table must get their random defaults from the router.
  * This adds them to the source, and their columns to r->added. */
 static bool read_with_defaults(struct rewrite *r)
@@ -528,7 +518,7 @@ static bool read_with_defaults(struct rewrite *r)
 	while (sql_next(&q)) {
 		const char *name = sql_text(&q, 0), *value = sql_text(&q, 1);
 
-		if (has_column(r->form.columns, name) ||
+		if (sql_list_position(r->form.columns, name) >= 0 ||
 		    !sql_text_calls((struct sql_lexer){value, value + strlen(value)}, CALLS_RANDOM))
 			continue;
 		sql_put_name(&r->added, ",", name);

@@ -93,14 +93,13 @@ static bool set_reads(const struct rewrite *r, const char *column)
 
 static bool assigns(struct sql_lexer text, const char *column)
 {
-	struct sql_lexer list, value, columns, name;
+	struct sql_lexer list, value;
 
 	for (sql_take_until(&text, STOP_AT(CLAUSE_SET)); sql_take(&text, "SET");
 	     sql_take_until(&text, STOP_AT(CLAUSE_SET)))
 		for (list = sql_take_until(&text, STOP_AT_ANY_CLAUSE); sql_take_item(&list, &value);)
-			for (columns = sql_take_assigned(&value); sql_take_item(&columns, &name);)
-				if (sql_take_name(&name, column))
-					return true;
+			if (sql_list_position(sql_take_assigned(&value), column) >= 0)
+				return true;
 	return false;
 }
 
