@@ -3,33 +3,22 @@
 
 #include <strings.h>
 
-static const char *const all_names[] = {JSON_TABLES, NULL};
-static const char *const portable_names[] = {JSON_TABLES_PORTABLE, NULL};
+#define PORTABLE_NAMES "json_each json_tree"
+#define ALL_NAMES      PORTABLE_NAMES " jsonb_each jsonb_tree"
 
 bool sql_name_is_json_table(const char *name)
 {
-	for (size_t i = 0; all_names[i] != NULL; i++)
-		if (strcasecmp(name, all_names[i]) == 0)
-			return true;
-	return false;
-}
-
-static bool is_among(const struct sql_token *name, const char *const *names)
-{
-	for (; *names != NULL; names++)
-		if (sql_token_is_named(name, *names))
-			return true;
-	return false;
+	return sql_name_is_any(name, ALL_NAMES);
 }
 
 bool sql_is_json_table(const struct sql_token *name)
 {
-	return is_among(name, all_names);
+	return sql_token_is_named_any(name, ALL_NAMES);
 }
 
 bool sql_is_portable_json_table(const struct sql_token *name)
 {
-	return is_among(name, portable_names);
+	return sql_token_is_named_any(name, PORTABLE_NAMES);
 }
 
 bool sql_may_use_json(struct sql_lexer text)

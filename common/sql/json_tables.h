@@ -6,9 +6,8 @@
 
 #define JSON_SUBTYPE 'J' /* marks a text as JSON, for json_array() and the like */
 
-/* Every supported SQLite has the portable ones. The others need 3.51, which another cluster may lack. */
-#define JSON_TABLES_PORTABLE "json_each", "json_tree"
-#define JSON_TABLES          JSON_TABLES_PORTABLE, "jsonb_each", "jsonb_tree"
+/* The first two are portable. The others need 3.51, which another cluster may lack. */
+#define JSON_TABLES "json_each", "json_tree", "jsonb_each", "jsonb_tree"
 
 bool sql_name_is_json_table(const char *name); /* without quotes */
 bool sql_is_json_table(const struct sql_token *name);

@@ -114,23 +114,12 @@ struct lock_clause lock_clauses_next(const struct lock_clauses *all)
 	return skips != NULL ? *skips : all->at[0];
 }
 
-static bool from_has_alias(struct sql_lexer from, const struct sql_token *name)
-{
-	for (; !clause_is_empty(from); sql_take_join(&from)) {
-		const struct from_item item = sql_take_from_item(&from);
-
-		if (sql_token_is_name(&item.alias) && sql_token_same_name(&item.alias, name))
-			return true;
-	}
-	return false;
-}
-
 bool lock_tables_are_outermost(struct sql_lexer tables, struct sql_lexer from)
 {
 	size_t count = 0;
 
 	for (struct sql_token t; !clause_is_empty(tables) && sql_token_next(&tables, &t); sql_take_mark(&tables, ','))
-		if (++count > SQL_JOIN_TABLES_MAX || !from_has_alias(from, &t))
+		if (++count > SQL_JOIN_TABLES_MAX || !sql_from_has_alias(from, &t))
 			return false;
 	return count > 0;
 }

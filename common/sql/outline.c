@@ -298,6 +298,17 @@ bool sql_joins_without_target(struct sql_lexer from)
 	return false;
 }
 
+bool sql_from_has_alias(struct sql_lexer from, const struct sql_token *name)
+{
+	for (; !clause_is_empty(from); sql_take_join(&from)) {
+		const struct from_item item = sql_take_from_item(&from);
+
+		if (sql_token_is_name(&item.alias) && sql_token_same_name(&item.alias, name))
+			return true;
+	}
+	return false;
+}
+
 /* ---- statements */
 
 static enum write_conflict take_conflict(struct sql_lexer *l)

@@ -17,13 +17,6 @@
 #define NAME_BYTES_MAX      63
 #define TIME_CALL_BYTES_MAX 1000 /* a longer call counts as volatile, so that nested ones need linear time */
 
-static struct sql_token unquoted(struct sql_token t)
-{
-	if (t.kind == SQL_TOKEN_QUOTED && t.end - t.start > 2)
-		return (struct sql_token){.kind = SQL_TOKEN_WORD, .start = t.start + 1, .end = t.end - 1};
-	return t;
-}
-
 static bool may_read_clock(const struct pushdown *p, const struct sql_token *function, struct sql_lexer rest)
 {
 	struct sql_lexer arguments = {rest.p, rest.p + MIN(rest.end - rest.p, TIME_CALL_BYTES_MAX)};
@@ -36,12 +29,10 @@ static bool may_read_clock(const struct pushdown *p, const struct sql_token *fun
 	for (struct sql_token t; sql_token_next(&rest, &t);) {
 		const struct query_value *v =
 		    t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(p->statement, &t) : NULL;
-		struct sql_token word = unquoted(t);
 
 		if (v != NULL && v->type == QUERY_TEXT && v->data.len > 0)
-			word = (struct sql_token){
-			    .kind = SQL_TOKEN_WORD, .start = v->data.bytes, .end = v->data.bytes + v->data.len};
-		if (sql_token_is_any(&word, TIME_WORDS))
+			t = (struct sql_token){.start = v->data.bytes, .end = v->data.bytes + v->data.len};
+		if (sql_token_is_named_any(&t, TIME_WORDS))
 			return true;
 	}
 	return false;
@@ -49,7 +40,6 @@ static bool may_read_clock(const struct pushdown *p, const struct sql_token *fun
 
 static unsigned effects_of_call(const struct pushdown *p, const struct sql_token *function, struct sql_lexer rest)
 {
-	const struct sql_token word = unquoted(*function);
 	char name[NAME_BYTES_MAX + 1] = "";
 	unsigned effects = EFFECT_CALL;
 
@@ -62,11 +52,11 @@ static unsigned effects_of_call(const struct pushdown *p, const struct sql_token
 		effects |= EFFECT_SESSION;
 	if (sql_function_classify(p->q->extensions, name) != PLAIN_DETERMINISTIC)
 		effects |= EFFECT_VOLATILE;
-	if (sql_token_is_any(&word, TIME_FUNCTIONS) && may_read_clock(p, function, rest))
+	if (sql_name_is_any(name, TIME_FUNCTIONS) && may_read_clock(p, function, rest))
 		effects |= EFFECT_VOLATILE;
-	if (!sql_token_is_any(&word, INFALLIBLE_FUNCTIONS))
+	if (!sql_name_is_any(name, INFALLIBLE_FUNCTIONS))
 		effects |= EFFECT_ERROR;
-	if (sql_token_is_any(&word, "min max hex octet_length"))
+	if (sql_name_is_any(name, "min max hex octet_length"))
 		effects |= EFFECT_ENCODING;
 	return effects;
 }
@@ -105,9 +95,7 @@ size_t effects_count_subtype_readers(struct sql_lexer text)
 	struct call_walk calls = call_walk_of(text);
 	size_t count = 0;
 
-	for (struct sql_token name; call_walk_next(&calls, &name);) {
-		name = unquoted(name);
-		count += sql_token_is_any(&name, SUBTYPE_READERS);
-	}
+	for (struct sql_token name; call_walk_next(&calls, &name);)
+		count += sql_token_is_named_any(&name, SUBTYPE_READERS);
 	return count;
 }

@@ -55,13 +55,7 @@ int write_form_replaces_null(const struct sql_outline *f, sqlite3 *db, const str
 
 bool write_form_repeats_alias(const struct sql_outline *f)
 {
-	for (struct sql_lexer l = f->from; !clause_is_empty(l); sql_take_join(&l)) {
-		const struct sql_token alias = sql_take_from_item(&l).alias;
-
-		if (sql_token_is_name(&alias) && sql_token_same_name(&alias, &f->alias))
-			return true;
-	}
-	return false;
+	return sql_from_has_alias(f->from, &f->alias);
 }
 
 /* ---- changing */
