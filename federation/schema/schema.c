@@ -31,54 +31,30 @@ struct remote_schema *remote_schema_create(const char *address, const char *sour
 
 static bool copy_column(struct remote_schema *schema, const struct remote_column *from)
 {
+	const size_t first = offsetof(struct remote_column, affinity);
 	struct remote_column *c = remote_schema_add_column(schema, from->name, from->type);
 
 	assert(from->expression == NULL);
 	if (c == NULL)
 		return false;
-	c->affinity = from->affinity;
-	c->plain_type = from->plain_type;
-	c->collation = from->collation;
-	c->hidden = from->hidden;
-	c->lacks_affinity = from->lacks_affinity;
-	c->may_be_json = from->may_be_json;
-	c->indexed = from->indexed;
-	c->unique = from->unique;
-	c->is_sampled = from->is_sampled;
-	c->key_place = from->key_place;
-	c->key_collation = from->key_collation;
+	memcpy((char *)c + first, (const char *)from + first, sizeof(*c) - first);
 	atomic_store(&c->rows_per_value, atomic_load(&from->rows_per_value));
 	if (from->other_collation != NULL)
 		c->collation = c->other_collation = sqlite3_mprintf("%s", from->other_collation);
 	return c->collation != NULL;
 }
 
-/* Other threads change the links, references and estimates of a cached schema, so it cannot be copied as bytes. */
+/* Other threads change the links, references and estimates of a cached schema, so those are not copied as bytes. */
 struct remote_schema *remote_schema_copy(const struct remote_schema *from)
 {
+	const size_t first = offsetof(struct remote_schema, is_query);
 	struct remote_schema *schema = remote_schema_create(from->address, from->source);
 	bool ok;
 
 	assert(from->filter == NULL && from->params.cap == 0 && from->outer_count == 0);
 	if (schema == NULL)
 		return NULL;
-	memcpy(schema->encoding, from->encoding, sizeof(schema->encoding));
-	schema->is_query = from->is_query;
-	schema->is_general = from->is_general;
-	schema->row_limit = from->row_limit;
-	schema->version = from->version;
-	schema->version_form = from->version_form;
-	schema->rowid_name = from->rowid_name;
-	schema->rowid_column = from->rowid_column;
-	schema->without_rowid = from->without_rowid;
-	schema->is_virtual = from->is_virtual;
-	schema->is_fts5 = from->is_fts5;
-	schema->is_strict = from->is_strict;
-	schema->in_group = from->in_group;
-	schema->is_partial = from->is_partial;
-	schema->keeps_rows = from->keeps_rows;
-	schema->key_count = from->key_count;
-	schema->has_stat = from->has_stat;
+	memcpy((char *)schema + first, (const char *)from + first, sizeof(*schema) - first);
 	atomic_store(&schema->rows, atomic_load(&from->rows));
 	schema->from = from->from != NULL ? strdup(from->from) : NULL;
 	schema->key_columns = calloc(from->key_count + 1, sizeof(*schema->key_columns));

@@ -24,6 +24,8 @@
 struct remote_column {
 	char *name;
 	char *type; /* declared, fit for a CREATE TABLE; "": none */
+	atomic_uint rows_per_value; /* on average, in that sample; 0: unknown */
+	/* remote_schema_copy() copies the rest as bytes. */
 	enum remote_affinity affinity;
 	const char *plain_type; /* of the same affinity: remote_plain_type() */
 	const char *collation;  /* "BINARY", "NOCASE", "RTRIM" */
@@ -34,7 +36,6 @@ struct remote_column {
 	bool indexed;           /* an index over all rows begins with it, in its collation; or it is the rowid */
 	bool unique;            /* no two rows have the same */
 	bool is_sampled;        /* the remote can read its values in order from an index */
-	atomic_uint rows_per_value; /* on average, in that sample; 0: unknown */
 	uint64_t key_place;         /* in the primary key, from 1; 0: it is not in it */
 	const char *key_collation;  /* there, of a table WITHOUT ROWID; NULL: unknown */
 	char *expression;           /* what is selected in its place from the table, which is called t; NULL: itself */
@@ -43,15 +44,20 @@ struct remote_column {
 struct remote_schema {
 	atomic_uint refs;
 	TAILQ_ENTRY(remote_schema) link; /* schema_cache.c: last used first */
-	bool is_query;
 	char *source; /* what it is found by: main."table", or (SELECT …) */
 	char *from; /* what stands behind FROM there: the source, or a SELECT that gives its columns names that last */
 	char *address;     /* "host:port" */
+	struct remote_column *columns; /* hidden ones are last */
+	size_t column_count, column_room;
+	size_t *key_columns;
+	atomic_uint_fast64_t rows;      /* about how many; UINT64_MAX: unknown */
+	atomic_uint_fast64_t looked_ms; /* clock_mono_ms() when rows was */
+	struct buf index_names;         /* each with a NUL behind it */
+	/* remote_schema_copy() copies the rest as bytes. */
+	bool is_query;
 	char encoding[12]; /* of texts there: "UTF-8", "UTF-16le", "UTF-16be"; they are ordered by their bytes */
 	int64_t version;
 	enum remote_version_form version_form;
-	struct remote_column *columns; /* hidden ones are last */
-	size_t column_count, column_room;
 	const char *rowid_name; /* "rowid", "_rowid_", "oid"; NULL: its rows have no id that could be told */
 	int rowid_column;       /* the column that is the rowid; -1: none */
 	bool without_rowid;     /* then key_columns are its primary key */
@@ -73,12 +79,8 @@ struct remote_schema {
 	bool keeps_rows;   /* so that each use adds the partial sums in the same order */
 	struct buf params; /* the JSON values of the parameters in `from` or `filter`, with commas between them */
 	size_t param_count;
-	size_t *key_columns;
-	size_t key_count;
-	bool has_stat;                  /* it has been analysed */
-	atomic_uint_fast64_t rows;      /* about how many; UINT64_MAX: unknown */
-	atomic_uint_fast64_t looked_ms; /* clock_mono_ms() when rows was */
-	struct buf index_names;         /* each with a NUL behind it */
+	size_t key_count; /* of key_columns */
+	bool has_stat;    /* it has been analysed */
 };
 
 static inline bool remote_schema_is_table(const struct remote_schema *schema) /* and no view or subquery */
