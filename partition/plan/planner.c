@@ -108,10 +108,9 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 	if (p->footprint.probe != NULL)
 		return QUERY_OK;
 	c->guard.armed = false; /* or a small budget would never suffice for a large schema */
-	if (c->planner == p)
-		rc = probe_create(&p->footprint.probe, c->db, c->options.extensions, p->catalog);
-	else /* A fork or a guest needs a new one after each DDL statement. */
-		rc = probe_create_lazy(&p->footprint.probe, c->db, c->options.extensions, p->catalog);
+	rc = probe_create(&p->footprint.probe, c->db, c->options.extensions, p->catalog);
+	if (rc == SQLITE_OK && c->planner == p) /* A fork or a guest needs a new one after each DDL statement. */
+		rc = probe_add_functions(p->footprint.probe);
 	c->guard.armed = is_armed;
 	return rc == SQLITE_OK
 		   ? QUERY_OK

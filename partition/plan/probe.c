@@ -191,7 +191,7 @@ static int add_scan(const struct catalog *catalog, const struct program *p, cons
 	return SQLITE_OK;
 }
 
-static int add_functions(struct probe *probe)
+int probe_add_functions(struct probe *probe)
 {
 	const int rc = stand_ins_add_functions(probe->db, probe->source, NULL);
 
@@ -236,7 +236,7 @@ static int prove(struct probe *probe, const struct buf *select, struct probe_res
 	rc = read_program(probe, select, &p);
 	if (rc == SQLITE_ERROR && !probe->has_functions) {
 		p.count = 0;
-		rc = add_functions(probe);
+		rc = probe_add_functions(probe);
 		if (rc == SQLITE_OK)
 			rc = read_program(probe, select, &p);
 	}
@@ -426,8 +426,8 @@ static int test_probe(bool *passes)
 	return rc;
 }
 
-int probe_create_lazy(struct probe **out, sqlite3 *source, const struct extensions *extensions,
-		      const struct catalog *catalog)
+int probe_create(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		 const struct catalog *catalog)
 {
 	static atomic_int verdict; /* about the process's SQLite: 1 if the test passed, -1 if it failed, 0 at first */
 	bool passes = false;
@@ -439,18 +439,4 @@ int probe_create_lazy(struct probe **out, sqlite3 *source, const struct extensio
 	else if (rc != SQLITE_DONE)
 		return rc;
 	return open_probe(out, source, extensions, catalog, atomic_load(&verdict) > 0);
-}
-
-int probe_create(struct probe **out, sqlite3 *source, const struct extensions *extensions,
-		 const struct catalog *catalog)
-{
-	int rc = probe_create_lazy(out, source, extensions, catalog);
-
-	if (rc == SQLITE_OK)
-		rc = add_functions(*out);
-	if (rc != SQLITE_OK) {
-		probe_free(*out);
-		*out = NULL;
-	}
-	return rc;
 }

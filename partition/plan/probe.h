@@ -40,10 +40,9 @@ struct probe;
  * anything. Returns an SQLite result code. */
 int probe_create(struct probe **out, sqlite3 *source, const struct extensions *extensions,
 		 const struct catalog *catalog);
-/* The same, but it learns the source's functions and collations only when a SELECT needs one. That is most of the cost
- * of a probe that soon is replaced. It must not be used under a small budget, which might never suffice for them. */
-int probe_create_lazy(struct probe **out, sqlite3 *source, const struct extensions *extensions,
-		      const struct catalog *catalog);
+/* A probe learns the source's functions and collations when a SELECT needs one, because that is most of its cost. Call
+ * this before it is used under a small budget, which might never suffice for them. */
+int probe_add_functions(struct probe *probe);
 void probe_free(struct probe *p); /* NULL is fine */
 
 /* The result of each of these is valid until the next call. They return NULL if memory is short, or if the thread's
