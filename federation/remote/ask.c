@@ -142,22 +142,12 @@ void remote_asker_fini(struct remote_asker *a)
 	}
 }
 
-static void put_number(struct buf *b, const char *before, uint64_t number)
-{
-	buf_puts(b, before);
-	json_put_int(b, (int64_t)number);
-}
-
 void remote_tally_put(const struct remote_tally *t, const char *address, struct buf *out)
 {
 	buf_puts(out, "{\"node\":");
 	json_put_string(out, address, strlen(address));
-	put_number(out, ",\"requests\":", t->requests);
-	put_number(out, ",\"rows\":", t->rows);
-	put_number(out, ",\"bytes\":", t->bytes);
-	put_number(out, ",\"ms\":", t->us / 1000);
-	put_number(out, t->us % 1000 < 10 ? ".00" : t->us % 1000 < 100 ? ".0" : ".", t->us % 1000);
-	buf_puts(out, "}");
+	buf_printf(out, ",\"requests\":%" PRIu64 ",\"rows\":%" PRIu64, t->requests, t->rows);
+	buf_printf(out, ",\"bytes\":%" PRIu64 ",\"ms\":%.3f}", t->bytes, (double)t->us / 1000);
 }
 
 void remote_asker_put(const struct remote_asker *a, struct buf *out)
@@ -471,9 +461,8 @@ static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask
 	return code;
 }
 
-static enum query_code ask_cluster(struct remote_ask **out, struct remote_asker *a, const char *address,
-				   const char *name, const struct buf *statements, struct remote_rows_use use,
-				   struct query_error *error)
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				 const struct buf *statements, struct remote_rows_use use, struct query_error *error)
 {
 	struct remote_ask *ask = create_ask(a, 1, statements, use.taker);
 
@@ -484,12 +473,6 @@ static enum query_code ask_cluster(struct remote_ask **out, struct remote_asker 
 		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name);
 	}
 	return start_all(out, ask, error);
-}
-
-enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
-				 const struct buf *statements, struct remote_taker taker, struct query_error *error)
-{
-	return ask_cluster(out, a, address, name, statements, (struct remote_rows_use){.taker = taker}, error);
 }
 
 enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
@@ -506,7 +489,7 @@ enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a,
 	}
 	if (!snapshot_use_request(&t->snapshot, use.is_single))
 		return lose_snapshot(a, t, name, error);
-	return ask_cluster(out, a, address, name, statements, use, error);
+	return remote_ask_start(out, a, address, name, statements, use, error);
 }
 
 enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,

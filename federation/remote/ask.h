@@ -104,17 +104,16 @@ struct remote_taker {
 /* Appends a statement's JSON, {"sql":…}, with a comma before it when out has content. */
 void remote_put_statement(struct buf *out, const struct query_statement *s);
 void remote_put_sql(struct buf *out, const char *format, ...); /* the format is that of sqlite3_mprintf() */
-/* Sends statements, the content of a JSON array [{"sql":…},…] without its brackets. Errors begin with name.
- * QUERY_OK: *out is the caller's; nothing has come yet. */
-enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
-				 const struct buf *statements, struct remote_taker taker, struct query_error *error);
-
 struct remote_rows_use {
 	struct remote_taker taker;
 	bool is_single; /* the statement will probably need no other request for rows */
 	const struct row_budget *budget;
 };
 
+/* Sends statements, the content of a JSON array [{"sql":…},…] without its brackets. Errors begin with name.
+ * QUERY_OK: *out is the caller's; nothing has come yet. `use` is all zero, except from remote_ask_rows(). */
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				 const struct buf *statements, struct remote_rows_use use, struct query_error *error);
 /* The same for rows that the statement uses, which must come from its snapshot of that cluster. */
 enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
 				const struct buf *statements, struct remote_rows_use use, struct query_error *error);

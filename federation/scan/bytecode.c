@@ -82,17 +82,9 @@ bool bytecode_repeats(const struct bytecode *b, size_t at)
 /* 0: the parameter is no integer. */
 static int64_t parameter_value(const struct bytecode *b, int number)
 {
-	const char *name = sqlite3_bind_parameter_name(b->stmt, number);
+	const struct query_value *v = binder_peek(&b->binder, b->statement, number);
 
-	for (size_t i = 0; i < b->statement->param_count; i++) {
-		const struct query_param *p = &b->statement->params[i];
-		const bool is_named =
-		    name != NULL && p->name != NULL && (strcmp(p->name, name) == 0 || strcmp(p->name, name + 1) == 0);
-
-		if (is_named || (p->name == NULL && i + 1 == (size_t)number))
-			return p->value.type == QUERY_INTEGER ? p->value.integer : 0;
-	}
-	return 0;
+	return v != NULL && v->type == QUERY_INTEGER ? v->integer : 0;
 }
 
 /* The last constant that is put into the register before the instruction; 0: there is none, or it is negative. */

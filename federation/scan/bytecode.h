@@ -9,6 +9,7 @@
 #include <sqlite3.h>
 
 #include "common/api/request.h"
+#include "engine/query/bind.h"
 
 enum instruction_kind {
 	INSTRUCTION_OTHER,
@@ -33,8 +34,8 @@ struct instruction {
 };
 
 struct bytecode {
-	sqlite3_stmt *stmt;                      /* has the names of the parameters; borrowed */
-	const struct query_statement *statement; /* has their values; borrowed */
+	const struct statement *statement;       /* has the names of the parameters; borrowed */
+	struct binder binder;                    /* has their values */
 	struct instruction *all;                 /* for free() */
 	size_t count, room;
 };

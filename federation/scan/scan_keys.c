@@ -344,8 +344,3 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 		remote_scan_stop_at_miss(scan);
 	return QUERY_OK;
 }
-
-const struct row_store *remote_keys_store(const struct remote_scan *scan)
-{
-	return scan->keys->rows;
-}

@@ -20,8 +20,6 @@ enum remote_key_state {
 enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remote_argument *arguments,
 				    struct query_value *room, enum remote_key_state *state,
 				    const struct stored_row **first);
-/* Where the rows of known keys are. */
-const struct row_store *remote_keys_store(const struct remote_scan *scan);
 
 /* Between passes: fetches all that was recorded. query->replan: nothing was, SQLite had better scan in another way. */
 enum query_code remote_keys_fetch(struct remote_query *q);

@@ -54,7 +54,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 				       const struct query_statement *text, bool is_repeated, struct query_error *error)
 {
 	const char *sql = sqlite3_sql(s->stmt);
-	struct bytecode program = {.stmt = s->stmt, .statement = text};
+	struct bytecode program = {.statement = s, .binder = {.params = text->params, .count = text->param_count}};
 	struct sql_cursor explain;
 	bool ok = true;
 

@@ -12,6 +12,7 @@
 #include "common/base/container.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/vtab.h"
+#include "federation/scan/key_store.h"
 #include "federation/scan/missing_collations.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
@@ -125,7 +126,7 @@ static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argume
 	else if (state == REMOTE_KEY_IN_WHOLE && !remote_whole_find(c->scan, arguments, &c->row))
 		return begin_result(c, c->scan->whole.rows);
 	c->source = state == REMOTE_KEY_KNOWN || c->scan->whole.sorted != NULL ? SOURCE_LIST : SOURCE_INDEX;
-	c->store = state == REMOTE_KEY_KNOWN ? remote_keys_store(c->scan) : remote_result_store(c->scan->whole.rows);
+	c->store = state == REMOTE_KEY_KNOWN ? c->scan->keys->rows : remote_result_store(c->scan->whole.rows);
 	return QUERY_OK;
 }
 

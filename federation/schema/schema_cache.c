@@ -159,7 +159,8 @@ static enum query_code ask(struct remote_lookup *l, struct remote_schema *schema
 		remote_draft_put_questions(&statements, schema, l->table);
 	else
 		remote_schema_put_size(&statements, schema, l->table);
-	code = remote_ask_start(&ask, l->asker, l->address, l->name, &statements, (struct remote_taker){0}, l->error);
+	code =
+	    remote_ask_start(&ask, l->asker, l->address, l->name, &statements, (struct remote_rows_use){0}, l->error);
 	buf_fini(&statements);
 	while (code == QUERY_OK && (event = remote_ask_next(ask, true, l->error, &l->refused)) != REMOTE_DONE) {
 		const struct rows_reader *r = remote_ask_reader(ask);
