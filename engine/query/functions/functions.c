@@ -1,4 +1,4 @@
-/* functions.c - functions_install() of functions.h, generate_series() and printf(). */
+/* functions.c - functions_install() of functions.h, and generate_series(). */
 #include "engine/query/functions/functions.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -31,27 +31,6 @@ static char *complete_series(void *, sqlite3 *, sqlite3_value *const *values, sq
 	    "AND iif(step > 0, value + step <= stop, value + step >= stop)) SELECT value, * FROM s",
 	    values[2] != NULL ? "?3" : "4294967295", values[3] != NULL ? "?4" : "1", values[3] != NULL ? "?4" : "1");
 	return NULL;
-}
-
-/* SQLite's own printf() answers NULL for a result beyond the limit of length, and so it does for an empty one. With a
- * character before the format only the first remains. */
-static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	const unsigned char *text = argc > 0 ? sqlite3_value_text(argv[0]) : NULL;
-	sqlite3_stmt *stmt;
-
-	if (text == NULL || (stmt = builtins_call(context, "printf", argc, argv)) == NULL)
-		return;
-	if (sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
-		sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
-	} else {
-		sqlite3_reset(stmt);
-		if (builtins_run(stmt, context,
-				 sqlite3_bind_text(stmt, 1, sqlite3_mprintf(" %s", text), -1, sqlite3_free)) &&
-		    sqlite3_column_type(stmt, 0) == SQLITE_NULL)
-			sqlite3_result_error_toobig(context);
-	}
-	builtins_end(stmt);
 }
 
 void functions_result_str(sqlite3_context *context, sqlite3_str *text)
@@ -121,10 +100,8 @@ int functions_install(sqlite3 *db, const struct django_options *options, struct 
 {
 	static const struct table_function series = {
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
-	static const struct sql_function formats[] = {
-	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
-	const struct sql_function *lists[] = {formats,        functions_text,   functions_json,
-					      functions_like, functions_regexp, functions_vectors};
+	const struct sql_function *lists[] = {functions_text, functions_json, functions_like, functions_regexp,
+					      functions_vectors};
 	struct guard *guard = options->guard;
 	int rc = SQLITE_OK;
 
