@@ -267,7 +267,7 @@ only_in 'functions_install|extensions_load' engine/query/ engine/query/schema_co
 # Whoever opens a connection sets it up for the user's schema, directly or as a query_conn. The exceptions evaluate no
 # expression or collation of that schema: they parse SQL, call SQLite's own functions, or read Grizzly's own tables.
 only_parse='engine/rights/schema_copy|partition/plan/probe|shell/import/(import_database|import_script|read/statements)'
-no_tables='common/sql/(library|optimizations)|engine/query/(extensions|extension_hooks|functions/builtins)|shell/(export/copy|output/output)'
+no_tables='common/sql/(library|optimizations)|engine/query/(extensions|extension_hooks|functions/functions_json)|shell/(export/copy|output/output)'
 own_tables='common/store/.*|engine/query/adoption/side_effects|master/members_table|replica/salvage/lost_writes'
 own_tables="$own_tables|node/(disk_use|monitoring/facts|own_store|sinks/sinks|token_sync)|supervisor/backup/partition_file"
 # shellcheck disable=SC2086 # words: names of files, without spaces

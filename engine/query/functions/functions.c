@@ -10,8 +10,8 @@
 #include <sys/utsname.h>
 
 #include "common/zone/tzdata.h"
-#include "engine/query/functions/builtins.h"
 #include "engine/query/functions/django/django_functions.h"
+#include "engine/query/functions/sql_functions.h"
 #include "engine/query/functions/table_function.h"
 #include "engine/query/functions/vector_index.h"
 
@@ -47,21 +47,46 @@ void functions_result_str(sqlite3_context *context, sqlite3_str *text)
 	sqlite3_free(bytes);
 }
 
+bool function_work(sqlite3_context *context, size_t steps)
+{
+	if (guard_work(function_state(context)->guard, steps))
+		return true;
+	sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+	return false;
+}
+
+static void state_free(void *arg)
+{
+	struct function_state *state = arg;
+
+	sqlite3_finalize(state->private_stmt); /* returns an old step's error */
+	sqlite3_close(state->private_db);
+	sqlite3_free(state);
+}
+
+int function_install(sqlite3 *db, struct function_state state, sql_function_call *call)
+{
+	const struct sql_function *f = state.function;
+	struct function_state *copy = sqlite3_malloc(sizeof(*copy));
+	int flags = FUNCTIONS_FLAGS | f->more_flags;
+
+	if (copy == NULL)
+		return SQLITE_NOMEM;
+	*copy = state;
+	if (sql_function_kind(f->name) != 0)
+		flags &= ~SQLITE_DETERMINISTIC;
+	if (f->end != NULL)
+		return sqlite3_create_window_function(db, f->name, f->argc, flags, copy, call, f->end, f->value,
+						      f->remove, state_free);
+	return sqlite3_create_function_v2(db, f->name, f->argc, flags, copy, call, NULL, NULL, state_free);
+}
+
 int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard)
 {
 	int rc = SQLITE_OK;
 
-	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++) {
-		struct builtins *b = NULL;
-
-		if (f->uses_builtins && (b = sqlite3_malloc(sizeof(*b))) == NULL)
-			return SQLITE_NOMEM;
-		if (b != NULL)
-			*b = (struct builtins){.guard = guard};
-		rc = sqlite3_create_function_v2(db, f->name, f->argc, FUNCTIONS_FLAGS ^ f->toggled_flags,
-						b != NULL ? (void *)b : guard, f->call, NULL, NULL,
-						b != NULL ? builtins_free : NULL);
-	}
+	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++)
+		rc = function_install(db, (struct function_state){f, .guard = guard}, f->call);
 	return rc;
 }
 

@@ -13,6 +13,7 @@
 #include "engine/query/functions/guard.h"
 
 struct django_options;
+struct random_tape;
 struct vector_check;
 
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
@@ -21,14 +22,44 @@ struct vector_check;
  * vectors: as for vector_index_install(). */
 int functions_install(sqlite3 *db, const struct django_options *options, struct vector_check *vectors);
 
-/* A list of these ends with a NULL name. Their user data is the guard. */
+typedef void sql_function_call(sqlite3_context *context, int argc, sqlite3_value **argv);
+
+/* A list of these ends with a NULL name. */
 struct sql_function {
 	const char *name;
 	int argc;
-	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv);
-	bool uses_builtins; /* its user data is a struct builtins instead */
-	int toggled_flags;  /* those in which it differs from FUNCTIONS_FLAGS */
+	sql_function_call *call; /* of an aggregate: adds a row */
+	int variant;             /* tells apart the functions that share their code */
+	int zones;      /* how many of the last arguments of one of Django's name time zones, and may be NULL */
+	int more_flags; /* besides FUNCTIONS_FLAGS */
+	/* Only an aggregate has these. */
+	sql_function_call *remove;
+	void (*value)(sqlite3_context *context);
+	void (*end)(sqlite3_context *context);
 };
+
+/* The user data of each. */
+struct function_state {
+	const struct sql_function *function;
+	struct guard *guard;
+	struct random_tape **tape;
+	sqlite3 *private_db; /* has SQLite's own function of this name; NULL until it is needed */
+	sqlite3_stmt *private_stmt;
+};
+
+static inline struct function_state *function_state(sqlite3_context *context)
+{
+	return sqlite3_user_data(context);
+}
+
+static inline int function_variant(sqlite3_context *context)
+{
+	return function_state(context)->function->variant;
+}
+
+/* Calls guard_work(). False: context has the error. */
+bool function_work(sqlite3_context *context, size_t steps);
+int function_install(sqlite3 *db, struct function_state state, sql_function_call *call);
 
 /* Its parts, one for each file. */
 extern const struct sql_function functions_json[], functions_like[], functions_regexp[], functions_text[],

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/json/framer.h"
+#include "common/sql/cursor.h"
 #include "common/sql/json_tables.h"
-#include "engine/query/functions/builtins.h"
 #include "engine/query/functions/functions.h"
 
 #define KEY_PAIRS_MAX        ((uint64_t)1 << 24) /* 0.1 s, about */
@@ -53,10 +53,49 @@ static const char *count_members(const char *p, const char *end, struct key_coun
 	return p != NULL && p < end ? p + 1 : end;
 }
 
+/* Runs SELECT name(argv…) on a private connection, because a connection cannot reach a function that was replaced. NULL: context
+ * has the error. */
+static sqlite3_stmt *begin_call(sqlite3_context *context, const char *name, int argc, sqlite3_value **argv)
+{
+	struct function_state *s = function_state(context);
+	int rc;
+
+	if (s->private_db == NULL && sqlite3_open_v2(":memory:", &s->private_db,
+						     SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK) {
+		sqlite3_close(s->private_db);
+		s->private_db = NULL;
+		sqlite3_result_error_nomem(context);
+		return NULL;
+	}
+	sqlite3_reset(s->private_stmt); /* returns an old step's error */
+	sqlite3_limit(s->private_db, SQLITE_LIMIT_LENGTH,
+		      sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1));
+	rc = sql_prepare(s->private_db, &s->private_stmt,
+			 sqlite3_mprintf("SELECT %s(?%s)", name, argc > 1 ? ", ?" : ""));
+	for (int i = 0; i < argc && rc == SQLITE_OK; i++)
+		rc = sqlite3_bind_value(s->private_stmt, i + 1, argv[i]);
+	if (rc == SQLITE_OK && (rc = sqlite3_step(s->private_stmt)) == SQLITE_ROW)
+		return s->private_stmt;
+	if (rc == SQLITE_NOMEM) {
+		sqlite3_result_error_nomem(context);
+	} else {
+		sqlite3_result_error(context, sqlite3_errmsg(s->private_db), -1);
+		sqlite3_result_error_code(context, rc);
+	}
+	return NULL;
+}
+
+/* Frees the copies of the arguments, which may be large. */
+static void end_call(sqlite3_stmt *stmt)
+{
+	sqlite3_reset(stmt);
+	sqlite3_clear_bindings(stmt);
+}
+
 /* SQLite's json() turns the binary form and JSON5 into plain JSON. False: context has the error. */
 static bool count_keys(sqlite3_context *context, sqlite3_value *value, struct key_counts *keys)
 {
-	sqlite3_stmt *stmt = builtins_call(context, "json", 1, &value);
+	sqlite3_stmt *stmt = begin_call(context, "json", 1, &value);
 	const char *text;
 
 	if (stmt == NULL)
@@ -66,14 +105,15 @@ static bool count_keys(sqlite3_context *context, sqlite3_value *value, struct ke
 		count_members(text, text + sqlite3_column_bytes(stmt, 0), keys);
 	else
 		sqlite3_result_error_nomem(context);
-	builtins_end(stmt);
+	end_call(stmt);
 	return text != NULL;
 }
 
-static void patch(sqlite3_context *context, bool is_binary, sqlite3_value **argv)
+/* The variant is whether the result is binary. */
+static void patch(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	const struct builtins *p = sqlite3_user_data(context);
-	const char *name = is_binary ? "jsonb_patch" : "json_patch";
+	const bool is_binary = function_variant(context);
+	const char *name = function_state(context)->function->name;
 	uint64_t pairs = estimate_keys(argv[0]) * estimate_keys(argv[1]);
 	sqlite3_stmt *stmt;
 	char message[80];
@@ -92,29 +132,13 @@ static void patch(sqlite3_context *context, bool is_binary, sqlite3_value **argv
 		sqlite3_result_error_code(context, SQLITE_TOOBIG);
 		return;
 	}
-	if (!guard_work(p->guard, pairs * STEPS_OF_A_PAIR)) {
-		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
-		return;
-	}
-	if ((stmt = builtins_call(context, name, 2, argv)) == NULL)
+	if (!function_work(context, pairs * STEPS_OF_A_PAIR) || (stmt = begin_call(context, name, 2, argv)) == NULL)
 		return;
 	sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
 	if (sqlite3_column_type(stmt, 0) == SQLITE_TEXT)
 		sqlite3_result_subtype(context, JSON_SUBTYPE);
-	builtins_end(stmt);
-}
-
-static void json_patch(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	patch(context, false, argv);
-}
-
-static void jsonb_patch(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	patch(context, true, argv);
+	end_call(stmt);
 }
 
 const struct sql_function functions_json[] = {
-    {"json_patch", 2, json_patch, .uses_builtins = true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
-    {"jsonb_patch", 2, jsonb_patch, .uses_builtins = true},
-    {0}};
+    {"json_patch", 2, patch, .more_flags = SQLITE_RESULT_SUBTYPE}, {"jsonb_patch", 2, patch, .variant = true}, {0}};

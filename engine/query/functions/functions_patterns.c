@@ -120,7 +120,7 @@ static void compare(sqlite3_context *context, sqlite3_value **argv, const struct
 
 	if (pattern == NULL || text == NULL)
 		return;
-	matched = matches(sqlite3_user_data(context), w, pattern, text);
+	matched = matches(function_state(context)->guard, w, pattern, text);
 	if (matched < 0)
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	else
@@ -193,7 +193,6 @@ int functions_install_patterns(sqlite3 *db, struct guard *guard)
 {
 	static const struct sql_function all[] = {
 	    {"like", 2, .call = like}, {"like", 3, .call = like}, {"glob", 2, .call = glob}};
-	struct sql_function list[sizeof(all) / sizeof(all[0]) + 1] = {0}, *next = list;
 	int rc = SQLITE_OK;
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]) && rc == SQLITE_OK; i++) {
@@ -201,10 +200,10 @@ int functions_install_patterns(sqlite3 *db, struct guard *guard)
 
 		if (guard->extended == db)
 			rc = is_replaced(db, &all[i], &is_taken);
-		if (!is_taken)
-			*next++ = all[i];
+		if (rc == SQLITE_OK && !is_taken)
+			rc = function_install(db, (struct function_state){&all[i], .guard = guard}, all[i].call);
 	}
-	return rc == SQLITE_OK ? functions_install_list(db, list, guard) : rc;
+	return rc;
 }
 
 static void append_as_glob(sqlite3_str *out, const struct wildcards *w, const unsigned char *pattern)

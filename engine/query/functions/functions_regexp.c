@@ -93,7 +93,7 @@ static pcre2_code *compile_code(const char *pattern, uint32_t options, int *erro
 }
 
 /* NULL: context has the error. */
-static struct regexp *compile(sqlite3_context *context, const char *pattern, uint32_t options)
+static struct regexp *compile(sqlite3_context *context, const char *pattern)
 {
 	struct regexp *r = calloc(1, sizeof(*r));
 	int error = PCRE2_ERROR_NOMEMORY;
@@ -103,11 +103,11 @@ static struct regexp *compile(sqlite3_context *context, const char *pattern, uin
 		fail(context, error);
 		return NULL;
 	}
-	r->guard = sqlite3_user_data(context);
+	r->guard = function_state(context)->guard;
 	memory = pcre2_general_context_create(allocate, release, NULL);
 	r->found = pcre2_match_data_create(1, memory);
 	r->limits = pcre2_match_context_create(memory);
-	r->options = SYNTAX | options;
+	r->options = SYNTAX | (uint32_t)function_variant(context);
 	if (memory != NULL && r->found != NULL && r->limits != NULL)
 		r->code = compile_code(pattern, r->options, &error);
 	pcre2_general_context_free(memory);
@@ -163,14 +163,15 @@ static int match(struct regexp *r, const char *pattern, PCRE2_SPTR text)
 	return regexp_text_misleads_dfa(pattern) ? match_rewritten(r, pattern, text) : match_by_dfa(r, r->code, text);
 }
 
-static void search(sqlite3_context *context, sqlite3_value **argv, uint32_t options)
+/* The variant has further options for PCRE2. */
+static void search(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const char *pattern = (const char *)sqlite3_value_text(argv[0]);
 	PCRE2_SPTR text = sqlite3_value_text(argv[1]);
 	struct regexp *kept = sqlite3_get_auxdata(context, 0), *r = kept;
 	int rc;
 
-	if (pattern == NULL || text == NULL || (r == NULL && (r = compile(context, pattern, options)) == NULL))
+	if (pattern == NULL || text == NULL || (r == NULL && (r = compile(context, pattern)) == NULL))
 		return;
 	rc = guard_work(r->guard, (size_t)sqlite3_value_bytes(argv[1])) ? match(r, pattern, text) : PCRE2_ERROR_CALLOUT;
 	if (rc >= PCRE2_ERROR_NOMATCH)
@@ -181,14 +182,5 @@ static void search(sqlite3_context *context, sqlite3_value **argv, uint32_t opti
 		sqlite3_set_auxdata(context, 0, r, regexp_free);
 }
 
-static void regexp(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	search(context, argv, 0);
-}
-
-static void regexpi(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	search(context, argv, PCRE2_CASELESS);
-}
-
-const struct sql_function functions_regexp[] = {{"regexp", 2, .call = regexp}, {"regexpi", 2, .call = regexpi}, {0}};
+const struct sql_function functions_regexp[] = {
+    {"regexp", 2, .call = search}, {"regexpi", 2, search, .variant = PCRE2_CASELESS}, {0}};

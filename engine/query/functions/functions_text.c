@@ -82,7 +82,7 @@ static void put_instr(sqlite3_context *context, struct bytes text, struct bytes 
 
 	if (is_text && continues_char(needle.at[0])) /* only at the beginning can a character be like that */
 		found = text.len >= needle.len && memcmp(text.at, needle.at, needle.len) == 0 ? 0 : text.len;
-	else if (!find(sqlite3_user_data(context), text, 0, needle, &found)) {
+	else if (!find(function_state(context)->guard, text, 0, needle, &found)) {
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
@@ -152,7 +152,7 @@ static bool put_replaced(struct guard *guard, struct bytes text, struct bytes ne
 
 static void replace(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	struct guard *guard = sqlite3_user_data(context);
+	struct guard *guard = function_state(context)->guard;
 	struct bytes text = text_of(argv[0]), needle = text_of(argv[1]), by;
 	sqlite3_int64 max = sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1);
 	unsigned char *out;
@@ -246,8 +246,9 @@ static bool trim_side(struct guard *guard, struct bytes *text, const struct char
 	return true;
 }
 
-static void trim_sides(sqlite3_context *context, int argc, sqlite3_value **argv, int sides)
+static void trim(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
+	const enum trim_sides sides = function_variant(context);
 	struct bytes text = text_of(argv[0]);
 	const unsigned char *chars = argc == 2 ? sqlite3_value_text(argv[1]) : (const unsigned char *)" ";
 	struct char_set set;
@@ -256,27 +257,12 @@ static void trim_sides(sqlite3_context *context, int argc, sqlite3_value **argv,
 		return;
 	if (!char_set_init(&set, chars))
 		sqlite3_result_error_nomem(context);
-	else if (((sides & TRIM_LEFT) == 0 || trim_side(sqlite3_user_data(context), &text, &set, false)) &&
-		 ((sides & TRIM_RIGHT) == 0 || trim_side(sqlite3_user_data(context), &text, &set, true)))
+	else if (((sides & TRIM_LEFT) == 0 || trim_side(function_state(context)->guard, &text, &set, false)) &&
+		 ((sides & TRIM_RIGHT) == 0 || trim_side(function_state(context)->guard, &text, &set, true)))
 		sqlite3_result_text64(context, (const char *)text.at, text.len, SQLITE_TRANSIENT, SQLITE_UTF8);
 	else
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	sqlite3_free(set.others);
-}
-
-static void trim(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	trim_sides(context, argc, argv, TRIM_LEFT | TRIM_RIGHT);
-}
-
-static void ltrim(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	trim_sides(context, argc, argv, TRIM_LEFT);
-}
-
-static void rtrim(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	trim_sides(context, argc, argv, TRIM_RIGHT);
 }
 
 /* ---- unhex() */
@@ -326,7 +312,7 @@ static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_error_nomem(context);
 		return;
 	}
-	rc = put_bytes(sqlite3_user_data(context), hex.at, skipped, out, &len);
+	rc = put_bytes(function_state(context)->guard, hex.at, skipped, out, &len);
 	if (rc == SQLITE_OK) {
 		sqlite3_result_blob64(context, out, len, sqlite3_free);
 		return;
@@ -338,12 +324,12 @@ static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 
 const struct sql_function functions_text[] = {{"replace", 3, .call = replace},
 					      {"instr", 2, .call = instr},
-					      {"trim", 1, .call = trim},
-					      {"trim", 2, .call = trim},
-					      {"ltrim", 1, .call = ltrim},
-					      {"ltrim", 2, .call = ltrim},
-					      {"rtrim", 1, .call = rtrim},
-					      {"rtrim", 2, .call = rtrim},
+					      {"trim", 1, trim, .variant = TRIM_LEFT | TRIM_RIGHT},
+					      {"trim", 2, trim, .variant = TRIM_LEFT | TRIM_RIGHT},
+					      {"ltrim", 1, trim, .variant = TRIM_LEFT},
+					      {"ltrim", 2, trim, .variant = TRIM_LEFT},
+					      {"rtrim", 1, trim, .variant = TRIM_RIGHT},
+					      {"rtrim", 2, trim, .variant = TRIM_RIGHT},
 					      {"unhex", 1, .call = unhex},
 					      {"unhex", 2, .call = unhex},
 					      {0}};

@@ -13,22 +13,20 @@ static bool take(struct vector *v, sqlite3_context *context, sqlite3_value *valu
 
 	if (fault != NULL)
 		sqlite3_result_error(context, fault, -1);
-	else if (guard_work(sqlite3_user_data(context),
-			    v->owned != NULL ? v->length * STEPS_OF_A_TEXT_ELEMENT : v->length / 8))
+	else if (function_work(context, v->owned != NULL ? v->length * STEPS_OF_A_TEXT_ELEMENT : v->length / 8))
 		return true;
-	else
-		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	sqlite3_free(v->owned);
 	return false;
 }
 
-static void convert(sqlite3_context *context, sqlite3_value *value, bool to_doubles)
+static void convert(sqlite3_context *context, int, sqlite3_value **argv)
 {
+	const bool to_doubles = function_variant(context);
 	struct vector v;
 	void *blob;
 	size_t len;
 
-	if (!take(&v, context, value, to_doubles))
+	if (!take(&v, context, argv[0], to_doubles))
 		return;
 	len = v.length * (to_doubles ? sizeof(double) : sizeof(float));
 	blob = sqlite3_malloc64(len + 1);
@@ -47,16 +45,6 @@ static void convert(sqlite3_context *context, sqlite3_value *value, bool to_doub
 	sqlite3_result_blob64(context, blob, len + to_doubles, sqlite3_free);
 }
 
-static void vector32(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	convert(context, argv[0], false);
-}
-
-static void vector64(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	convert(context, argv[0], true);
-}
-
 static void vector_extract(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	sqlite3_str *text;
@@ -64,8 +52,7 @@ static void vector_extract(sqlite3_context *context, int, sqlite3_value **argv)
 
 	if (!take(&v, context, argv[0], false))
 		return;
-	if (!guard_work(sqlite3_user_data(context), v.length * STEPS_OF_A_TEXT_ELEMENT)) {
-		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+	if (!function_work(context, v.length * STEPS_OF_A_TEXT_ELEMENT)) {
 		sqlite3_free(v.owned);
 		return;
 	}
@@ -126,33 +113,24 @@ static void put_distance(sqlite3_context *context, const struct vector *a, const
 	}
 }
 
-static void distance(sqlite3_context *context, sqlite3_value **argv, bool by_cosine)
+/* The variant is whether it is the cosine distance. */
+static void distance(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct vector a, b;
 
 	if (!take_argument(&a, context, argv, 0))
 		return;
 	if (take_argument(&b, context, argv, 1)) {
-		put_distance(context, &a, &b, by_cosine);
+		put_distance(context, &a, &b, function_variant(context));
 		keep_argument(&b, context, 1);
 	}
 	keep_argument(&a, context, 0);
 }
 
-static void distance_cos(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	distance(context, argv, true);
-}
-
-static void distance_l2(sqlite3_context *context, int, sqlite3_value **argv)
-{
-	distance(context, argv, false);
-}
-
-const struct sql_function functions_vectors[] = {{"vector", 1, .call = vector32},
-						 {"vector32", 1, .call = vector32},
-						 {"vector64", 1, .call = vector64},
+const struct sql_function functions_vectors[] = {{"vector", 1, .call = convert},
+						 {"vector32", 1, .call = convert},
+						 {"vector64", 1, convert, .variant = true},
 						 {"vector_extract", 1, .call = vector_extract},
-						 {"vector_distance_cos", 2, .call = distance_cos},
-						 {"vector_distance_l2", 2, .call = distance_l2},
+						 {"vector_distance_cos", 2, distance, .variant = true},
+						 {"vector_distance_l2", 2, .call = distance},
 						 {0}};

@@ -88,7 +88,7 @@ static void bits_remove(sqlite3_context *context, int, sqlite3_value **argv)
 static void bits_value(sqlite3_context *context)
 {
 	const struct bits *bits = sqlite3_aggregate_context(context, 0);
-	const int variant = django_variant(context);
+	const int variant = function_variant(context);
 	uint64_t result = 0;
 
 	if (bits == NULL || bits->count == 0)
@@ -102,7 +102,7 @@ static void bits_value(sqlite3_context *context)
 	sqlite3_result_int64(context, (int64_t)result);
 }
 
-const struct django_function django_aggregates[] = {
+const struct sql_function django_aggregates[] = {
     {"any_value", 1, any_add, .remove = any_remove, any_value, any_end},
     {"bit_and", 1, bits_add, BIT_AND, .remove = bits_remove, bits_value, bits_value},
     {"bit_or", 1, bits_add, BIT_OR, .remove = bits_remove, bits_value, bits_value},

@@ -5,7 +5,7 @@
 
 #define NAME_BYTES_MAX 32 /* with quotes */
 
-static const struct django_function *function_named(const struct sql_token *t)
+static const struct sql_function *function_named(const struct sql_token *t)
 {
 	char name[NAME_BYTES_MAX + 1];
 
@@ -15,9 +15,9 @@ static const struct django_function *function_named(const struct sql_token *t)
 	return django_function_find(name);
 }
 
-const struct django_function *django_calls_next(struct call_walk *calls)
+const struct sql_function *django_calls_next(struct call_walk *calls)
 {
-	const struct django_function *f = NULL;
+	const struct sql_function *f = NULL;
 
 	for (struct sql_token name; f == NULL && call_walk_next(calls, &name);)
 		f = function_named(&name);
@@ -35,7 +35,7 @@ static bool needs_no_file(struct sql_lexer zone)
 bool django_calls_use_zone(struct sql_lexer statement)
 {
 	struct call_walk calls = call_walk_of(statement);
-	const struct django_function *f;
+	const struct sql_function *f;
 
 	while ((f = django_calls_next(&calls)) != NULL) {
 		struct sql_lexer rest = calls.rest, arguments, argument;

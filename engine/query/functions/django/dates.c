@@ -211,7 +211,7 @@ static void extract_from_time(sqlite3_context *context, int, sqlite3_value **arg
 
 static void truncate_to_unit(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	const enum moment_form form = (enum moment_form)django_variant(context);
+	const enum moment_form form = (enum moment_form)function_variant(context);
 	const enum part first = form == MOMENT_TIME ? PART_HOUR : PART_YEAR;
 	const enum part last = form == MOMENT_DATE ? PART_DAY : PART_SECOND;
 	int64_t time_us;
@@ -227,16 +227,15 @@ static void cast(sqlite3_context *context, int argc, sqlite3_value **argv)
 	int64_t time_us;
 
 	if (read_moment(context, argc, argv, 0, false, &time_us))
-		set_result(context, time_us, (enum moment_form)django_variant(context));
+		set_result(context, time_us, (enum moment_form)function_variant(context));
 }
 
-const struct django_function django_dates[] = {
-    {"django_date_extract", 2, .call = extract},
-    {"django_datetime_extract", 4, extract, .zones = 2},
-    {"django_time_extract", 2, .call = extract_from_time},
-    {"django_date_trunc", 4, truncate_to_unit, MOMENT_DATE, .zones = 2},
-    {"django_datetime_trunc", 4, truncate_to_unit, MOMENT_DATETIME, .zones = 2},
-    {"django_time_trunc", 4, truncate_to_unit, MOMENT_TIME, .zones = 2},
-    {"django_datetime_cast_date", 3, cast, MOMENT_DATE, .zones = 2},
-    {"django_datetime_cast_time", 3, cast, MOMENT_TIME, .zones = 2},
-    {0}};
+const struct sql_function django_dates[] = {{"django_date_extract", 2, .call = extract},
+					    {"django_datetime_extract", 4, extract, .zones = 2},
+					    {"django_time_extract", 2, .call = extract_from_time},
+					    {"django_date_trunc", 4, truncate_to_unit, MOMENT_DATE, .zones = 2},
+					    {"django_datetime_trunc", 4, truncate_to_unit, MOMENT_DATETIME, .zones = 2},
+					    {"django_time_trunc", 4, truncate_to_unit, MOMENT_TIME, .zones = 2},
+					    {"django_datetime_cast_date", 3, cast, MOMENT_DATE, .zones = 2},
+					    {"django_datetime_cast_time", 3, cast, MOMENT_TIME, .zones = 2},
+					    {0}};

@@ -7,24 +7,7 @@
 #ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_DJANGO_DJANGO_FUNCTIONS_H
 #define GRIZZLY_ENGINE_QUERY_FUNCTIONS_DJANGO_DJANGO_FUNCTIONS_H
 
-#include <sqlite3.h>
-#include <stdbool.h>
-
-struct guard;
-struct random_tape;
-
-/* A list of these ends with a NULL name. */
-struct django_function {
-	const char *name;
-	int argc;
-	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv); /* of an aggregate: adds a row */
-	int variant; /* tells apart the functions that share their code */
-	int zones;   /* how many of the last arguments name time zones; only those may be NULL in a scalar call */
-	/* Only an aggregate has these. */
-	void (*remove)(sqlite3_context *context, int argc, sqlite3_value **argv);
-	void (*value)(sqlite3_context *context);
-	void (*end)(sqlite3_context *context);
-};
+#include "engine/query/functions/functions.h"
 
 /* Each field may be NULL. The guard and the tape outlive the connection's use of them. */
 struct django_options {
@@ -40,6 +23,6 @@ struct django_options {
 int django_functions_install(sqlite3 *db, const struct django_options *options);
 
 /* Ignores case. NULL: it is none of them. Pure. */
-const struct django_function *django_function_find(const char *name);
+const struct sql_function *django_function_find(const char *name);
 
 #endif

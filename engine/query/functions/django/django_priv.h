@@ -7,28 +7,15 @@
 
 #include "common/base/err.h"
 #include "engine/query/functions/django/django_functions.h"
-#include "engine/query/functions/guard.h"
-
-/* The user data of each function. */
-struct django_state {
-	struct guard *guard;
-	const struct django_function *function;
-	struct random_tape **tape;
-};
 
 /* One list for each file. */
-extern const struct django_function django_aggregates[], django_dates[], django_durations[], django_hashes[],
+extern const struct sql_function django_aggregates[], django_dates[], django_durations[], django_hashes[],
     django_numbers[], django_random[], django_strings[], django_variances[];
-
-int django_variant(sqlite3_context *context);
 
 /* Never NULL. If memory is short, it returns "" and SQLite fails the statement. */
 const char *django_text(sqlite3_value *value);
 
 /* Sets an error that begins with the function's name. */
 void django_fail(sqlite3_context *context, const char *format, ...) PRINTF_LIKE(2, 3);
-
-/* Calls guard_work(). False: context has the error. */
-bool django_work(sqlite3_context *context, size_t steps);
 
 #endif

@@ -18,7 +18,7 @@ static bool is_date(enum moment_form form)
 /* The variant is the form of the arguments. */
 static void difference(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	const bool of_times = django_variant(context) == MOMENT_TIME;
+	const bool of_times = function_variant(context) == MOMENT_TIME;
 	int64_t times_us[2];
 
 	for (int i = 0; i < 2; i++) {
@@ -105,7 +105,7 @@ static void calculate(sqlite3_context *context, int, sqlite3_value **argv)
 		scale(context, *p == '*', argv[1], argv[2]);
 }
 
-const struct django_function django_durations[] = {{"django_time_diff", 2, difference, .variant = MOMENT_TIME},
-						   {"django_timestamp_diff", 2, difference, .variant = MOMENT_DATETIME},
-						   {"django_format_dtdelta", 3, .call = calculate},
-						   {0}};
+const struct sql_function django_durations[] = {{"django_time_diff", 2, difference, .variant = MOMENT_TIME},
+						{"django_timestamp_diff", 2, difference, .variant = MOMENT_DATETIME},
+						{"django_format_dtdelta", 3, .call = calculate},
+						{0}};

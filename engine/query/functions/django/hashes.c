@@ -10,7 +10,7 @@ static void hash(sqlite3_context *context, int, sqlite3_value **argv)
 	const bool is_blob = sqlite3_value_type(argv[0]) == SQLITE_BLOB;
 	const void *bytes = is_blob ? sqlite3_value_blob(argv[0]) : sqlite3_value_text(argv[0]);
 	const size_t len = bytes != NULL ? (size_t)sqlite3_value_bytes(argv[0]) : 0;
-	const EVP_MD *algorithm = EVP_get_digestbynid(django_variant(context));
+	const EVP_MD *algorithm = EVP_get_digestbynid(function_variant(context));
 	char text[2 * EVP_MAX_MD_SIZE + 1];
 	uint8_t digest[EVP_MAX_MD_SIZE];
 	unsigned size;
@@ -23,10 +23,10 @@ static void hash(sqlite3_context *context, int, sqlite3_value **argv)
 	sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
 }
 
-const struct django_function django_hashes[] = {{"md5", 1, hash, .variant = NID_md5},
-						{"sha1", 1, hash, .variant = NID_sha1},
-						{"sha224", 1, hash, .variant = NID_sha224},
-						{"sha256", 1, hash, .variant = NID_sha256},
-						{"sha384", 1, hash, .variant = NID_sha384},
-						{"sha512", 1, hash, .variant = NID_sha512},
-						{0}};
+const struct sql_function django_hashes[] = {{"md5", 1, hash, .variant = NID_md5},
+					     {"sha1", 1, hash, .variant = NID_sha1},
+					     {"sha224", 1, hash, .variant = NID_sha224},
+					     {"sha256", 1, hash, .variant = NID_sha256},
+					     {"sha384", 1, hash, .variant = NID_sha384},
+					     {"sha512", 1, hash, .variant = NID_sha512},
+					     {0}};

@@ -22,5 +22,4 @@ static void exclusive_or(sqlite3_context *context, int, sqlite3_value **argv)
 	sqlite3_result_int64(context, sqlite3_value_int64(argv[0]) ^ sqlite3_value_int64(argv[1]));
 }
 
-const struct django_function django_numbers[] = {
-    {"cot", 1, .call = cotangent}, {"bitxor", 2, .call = exclusive_or}, {0}};
+const struct sql_function django_numbers[] = {{"cot", 1, .call = cotangent}, {"bitxor", 2, .call = exclusive_or}, {0}};

@@ -15,7 +15,7 @@
 /* False: the function has failed. */
 static bool draw(sqlite3_context *context, uint8_t *out, size_t len)
 {
-	const struct django_state *state = sqlite3_user_data(context);
+	const struct function_state *state = function_state(context);
 
 	if (random_tape_draw(state->tape != NULL ? *state->tape : NULL, out, len))
 		return true;
@@ -51,7 +51,7 @@ static bool put_time(sqlite3_context *context, uint8_t *out)
 /* The variant is the version in RFC 9562. Django stores a UUID as 32 digits without hyphens. */
 static void uuid(sqlite3_context *context, int, sqlite3_value **)
 {
-	const int version = django_variant(context);
+	const int version = function_variant(context);
 	char text[2 * UUID_BYTES + 1];
 	uint8_t bytes[UUID_BYTES];
 
@@ -63,5 +63,5 @@ static void uuid(sqlite3_context *context, int, sqlite3_value **)
 	sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
 }
 
-const struct django_function django_random[] = {
+const struct sql_function django_random[] = {
     {"rand", 0, .call = fraction}, {"uuidv4", 0, uuid, .variant = 4}, {"uuidv7", 0, uuid, .variant = 7}, {0}};

@@ -78,7 +78,7 @@ static char *allocate(sqlite3_context *context, uint64_t len)
 		sqlite3_result_error_toobig(context);
 		return NULL;
 	}
-	if (!django_work(context, len))
+	if (!function_work(context, len))
 		return NULL;
 	if ((result = sqlite3_malloc64(len + 1)) == NULL)
 		sqlite3_result_error_nomem(context);
@@ -108,7 +108,7 @@ static void fill(char *out, size_t len, const struct string *s)
 static void pad(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const int64_t wanted = sqlite3_value_int64(argv[1]);
-	const bool is_left = django_variant(context) == LEFT;
+	const bool is_left = function_variant(context) == LEFT;
 	struct string text, filler;
 	uint64_t padding_len = 0;
 	int64_t present, period;
@@ -159,8 +159,8 @@ static void reverse(sqlite3_context *context, int, sqlite3_value **argv)
 	set_result(context, result, text.len, text.is_blob);
 }
 
-const struct django_function django_strings[] = {{"lpad", 3, pad, .variant = LEFT},
-						 {"rpad", 3, pad, .variant = RIGHT},
-						 {"repeat", 2, .call = repeat},
-						 {"reverse", 1, .call = reverse},
-						 {0}};
+const struct sql_function django_strings[] = {{"lpad", 3, pad, .variant = LEFT},
+					      {"rpad", 3, pad, .variant = RIGHT},
+					      {"repeat", 2, .call = repeat},
+					      {"reverse", 1, .call = reverse},
+					      {0}};

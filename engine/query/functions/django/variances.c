@@ -91,7 +91,7 @@ static void update(sqlite3_context *context, sqlite3_value *value, bool adds)
 {
 	struct sums *s;
 
-	if (sqlite3_value_type(value) == SQLITE_NULL || !django_work(context, STEPS_OF_A_VALUE))
+	if (sqlite3_value_type(value) == SQLITE_NULL || !function_work(context, STEPS_OF_A_VALUE))
 		return;
 	s = sqlite3_aggregate_context(context, sizeof(*s));
 	if (s != NULL && !s->has_failed)
@@ -161,11 +161,11 @@ static bool divide(struct sums *s, bool takes_root, double *result)
 static void current_value(sqlite3_context *context)
 {
 	struct sums *s = sqlite3_aggregate_context(context, 0);
-	const int variant = django_variant(context);
+	const int variant = function_variant(context);
 	const int64_t degrees = s != NULL ? s->count - ((variant & OF_SAMPLE) != 0) : 0;
 	double result;
 
-	if (degrees <= 0 || s->infinite > 0 || !django_work(context, STEPS_OF_A_RESULT))
+	if (degrees <= 0 || s->infinite > 0 || !function_work(context, STEPS_OF_A_RESULT))
 		return;
 	if (!s->has_failed && set_fraction(s, degrees) && divide(s, (variant & ROOT) != 0, &result))
 		sqlite3_result_double(context, result);
@@ -184,7 +184,7 @@ static void end(sqlite3_context *context)
 	}
 }
 
-const struct django_function django_variances[] = {
+const struct sql_function django_variances[] = {
     {"var_pop", 1, add, 0, .remove = remove_value, current_value, end},
     {"var_samp", 1, add, OF_SAMPLE, .remove = remove_value, current_value, end},
     {"stddev_pop", 1, add, ROOT, .remove = remove_value, current_value, end},
