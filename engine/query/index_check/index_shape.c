@@ -67,16 +67,6 @@ static bool is_generated(const struct sql_table *t, int cid)
 	return true;
 }
 
-/* An integer with fewer than 16 decimal or 14 hexadecimal digits fits a REAL. */
-static bool may_round_default(const struct sql_table *t, const struct sql_column *column, struct sql_cursor *q)
-{
-	return column->is_real && column->has_default &&
-	       sql_query_int(sqlite3_db_handle(q->stmt), &q->rc,
-			     "SELECT length(dflt_value) >= 16 AND dflt_value NOT GLOB '*[.(]*' "
-			     "FROM pragma_table_xinfo(%Q) WHERE cid = %d",
-			     t->name, column->cid);
-}
-
 /* q is at a row of PRAGMA index_xinfo, and text is what CREATE INDEX has for it. */
 static void add_entry_column(struct index_shape *s, struct sql_cursor *q, struct sql_lexer text)
 {
@@ -96,7 +86,6 @@ static void add_entry_column(struct index_shape *s, struct sql_cursor *q, struct
 		c.source = format_text(q, "+\"%w\"", column->name);
 		c.is_typed = !column->is_real && !is_generated(&s->table, c.cid);
 		s->has_equal_values |= sql_column_affinity(column->type, true) == SQL_AFFINITY_BLOB;
-		s->has_rounded_value |= may_round_default(&s->table, column, q);
 	} else if (s->rows.count > 0) {
 		c.source = format_text(q, "+%s", s->rows.columns[0].value);
 		c.is_typed = true;

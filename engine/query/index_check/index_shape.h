@@ -33,7 +33,6 @@ struct index_shape {
 	bool has_expression;    /* as a key or as its condition */
 	bool is_automatic;      /* it belongs to a constraint */
 	bool has_equal_values;  /* different values of a key may compare as equal, such as 'a' and 'A', or 1 and 1.0 */
-	bool has_rounded_value; /* a REAL key has a default that a SELECT rounds, unlike SQLite's code for indexes */
 };
 
 /* In a transaction. Returns SQLite's result code, and SQLITE_NOTFOUND if there is no such index. Call

@@ -270,7 +270,7 @@ int sliced_check_step(struct check_run *r)
 	struct slice s = {.run = r};
 	int rc;
 
-	if (shape->rows.count == 0 || shape->has_rounded_value) {
+	if (shape->rows.count == 0) {
 		check_decide(r, INDEX_UNCHECKED,
 			     "only PRAGMA integrity_check can read its keys, and that has not finished");
 		return SQLITE_OK;

@@ -162,12 +162,8 @@ static int compare_digests(struct check_run *r)
 int whole_check(struct check_run *r)
 {
 	bool is_complete = false, hides_others;
-	int rc;
+	int rc = sql_exec(r->db, "PRAGMA ignore_check_constraints = ON");
 
-	/* SQLite takes such a name for the limit of the findings. */
-	if (sqlite3_strglob("[-+0-9]*", r->shape.table.name) == 0)
-		return SQLITE_OK;
-	rc = sql_exec(r->db, "PRAGMA ignore_check_constraints = ON");
 	hides_others = is_hiding_cheaper(r, &rc);
 	if (rc == SQLITE_OK)
 		rc = read_findings(r, hides_others, &is_complete);

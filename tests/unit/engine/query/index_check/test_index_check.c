@@ -267,8 +267,7 @@ UNIT_TEST(a_check_that_has_not_finished_says_so)
 	}
 	r.polls_max = 0;
 	SQL(r.f.w, "alter table t add r real default 9007199254740993; create index rounded on t(r)");
-	expect(&r, "rounded", WHOLE, INDEX_INTACT);
-	expect(&r, "rounded", SLICED, INDEX_UNCHECKED);
+	expect_of_both(&r, "rounded", INDEX_INTACT);
 	replace_in_schema(&r, "nocase", "missing");
 	expect_of_both(&r, "i", INDEX_UNCHECKED);
 	fixture_close(&r.f);
