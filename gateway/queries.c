@@ -13,7 +13,6 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/memory.h"
-#include "common/config/address_book.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "gateway/hrana/streams.h"
@@ -209,19 +208,14 @@ static void ask_members(struct inquiry *q, const struct query_statement *s, uint
 {
 	const struct frontend_options *options = &q->req->worker->frontend->options;
 	const char *const headers[] = {LOCAL_HEADER ": 1", NULL}, *bearer = http_request_bearer(q->req->http);
-	char address[CONFIG_ADDRESS_MAX];
-	const struct remote_request request = {.address = address,
-					       .path = "/query",
+	const struct remote_request request = {.path = "/query",
 					       .body = s->sql,
 					       .body_len = s->sql_len,
 					       .content_type = SCRIPT_TYPE,
 					       .token = bearer != NULL ? bearer : q->req->query->token,
 					       .headers = headers,
 					       .deadline_ms = deadline_ms,
-					       .member = true,
-					       .is_read = true,
 					       .is_forwarded = true,
-					       .at_once = true,
 					       .level = REMOTE_LEVEL_MAX};
 	struct members members;
 
@@ -235,14 +229,12 @@ static void ask_members(struct inquiry *q, const struct query_statement *s, uint
 							  .status = &call->status,
 							  .body = &call->body,
 							  .body_max = SIZE_MAX};
-		struct front_fetch *fetch;
 
 		if (!members_present(e->state) || members_number(&members, seat) == options->node)
 			continue;
 		call->inquiry = q;
 		snprintf(call->node, sizeof(call->node), "node%u", members_number(&members, seat));
-		address_book_dial(e, options->config, e->http_port, address);
-		if (front_fetch_start(&fetch, q->req->worker, &request, &handler, NULL) == DB_OK)
+		if (front_fetch_ask_member(q->req->worker, e, request, &handler, NULL) == DB_OK)
 			q->pending++;
 		else
 			add_silent(q, q->partition, call->node);

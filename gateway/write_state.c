@@ -18,7 +18,6 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/container.h"
-#include "common/config/address_book.h"
 #include "common/json/json.h"
 #include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
@@ -111,27 +110,19 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 static enum db_err start_fetch(struct ask *a)
 {
-	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
 	const struct members_entry *e = &a->members.entries[a->node - 1];
 	const char *const headers[] = {LOCAL_HEADER ": 1", NULL};
 	const struct http_call_handler handler = {
 	    .on_end = on_end, .arg = a, .status = &a->status, .body = &a->body, .body_max = ASK_BODY_MAX};
-	char address[CONFIG_ADDRESS_MAX];
-	struct remote_request request = {.address = address,
-					 .path = http_request_path(a->req->http),
-					 .token = http_request_bearer(a->req->http),
-					 .trace_id = http_request_id(a->req->http),
-					 .headers = headers,
-					 .deadline_ms = MIN(clock_mono_ms() + ASK_MS, a->req->deadline_ms),
-					 .is_read = true,
-					 .member = true,
-					 .at_once = true};
-	struct front_fetch *started;
+	const struct remote_request request = {.path = http_request_path(a->req->http),
+					       .token = http_request_bearer(a->req->http),
+					       .trace_id = http_request_id(a->req->http),
+					       .headers = headers,
+					       .deadline_ms = MIN(clock_mono_ms() + ASK_MS, a->req->deadline_ms)};
 
-	address_book_dial(e, options->config, e->http_port, address);
 	buf_clear(&a->body);
 	a->status = 0;
-	return front_fetch_start(&started, a->req->worker, &request, &handler, &(struct errmsg){0});
+	return front_fetch_ask_member(a->req->worker, e, request, &handler, &(struct errmsg){0});
 }
 
 static void ask_next(struct ask *a)

@@ -171,21 +171,13 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 static void start_probe(struct survey *s, struct front_worker *w, unsigned index)
 {
 	struct probe *p = &s->probes[index];
-	char address[CONFIG_ADDRESS_MAX];
 	const struct http_call_handler handler = {
 	    .on_end = on_end, .arg = p, .status = &p->status, .body = &p->body, .body_max = PROBE_BODY_MAX};
-	const struct remote_request request = {.address = address,
-					       .path = "/ready?version",
-					       .token = http_request_bearer(s->http),
-					       .deadline_ms = clock_mono_ms() + PROBE_MS,
-					       .is_read = true,
-					       .member = true,
-					       .at_once = true};
-	struct front_fetch *started;
+	const struct remote_request request = {
+	    .path = "/ready?version", .token = http_request_bearer(s->http), .deadline_ms = clock_mono_ms() + PROBE_MS};
 
 	p->survey = s;
-	address_book_dial(&s->members.entries[index], s->config, s->members.entries[index].http_port, address);
-	if (front_fetch_start(&started, w, &request, &handler, &p->error) == DB_OK)
+	if (front_fetch_ask_member(w, &s->members.entries[index], request, &handler, &p->error) == DB_OK)
 		s->pending++;
 }
 

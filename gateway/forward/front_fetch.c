@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/config/address_book.h"
 #include "gateway/front_request.h"
 
 #define PIECE_BYTES ((size_t)32 << 10)
@@ -203,6 +204,18 @@ enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, 
 	LIST_INSERT_HEAD(&w->fetches, f, listed);
 	*out = f;
 	return DB_OK;
+}
+
+enum db_err front_fetch_ask_member(struct front_worker *w, const struct members_entry *e, struct remote_request request,
+				   const struct http_call_handler *handler, struct errmsg *em)
+{
+	char address[CONFIG_ADDRESS_MAX];
+	struct front_fetch *f;
+
+	address_book_dial(e, w->frontend->options.config, e->http_port, address);
+	request.address = address;
+	request.member = request.is_read = request.at_once = true;
+	return front_fetch_start(&f, w, &request, handler, em);
 }
 
 bool front_fetch_was_resent(const struct front_fetch *f)

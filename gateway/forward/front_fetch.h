@@ -14,11 +14,15 @@
 
 struct front_worker;
 struct front_fetch;
+struct members_entry;
 
 /* DB_OK: *out lives until handler's on_end has been called, which is not before this has returned. request's notify is
  * ours to set. Otherwise nothing was started. Errors of remote_fetch_start(). */
 enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, const struct remote_request *request,
 			      const struct http_call_handler *handler, struct errmsg *em);
+/* Starts a read from a member of this cluster, at once. Sets the request's address and the flags for that. */
+enum db_err front_fetch_ask_member(struct front_worker *w, const struct members_entry *e, struct remote_request request,
+				   const struct http_call_handler *handler, struct errmsg *em);
 bool front_fetch_was_resent(const struct front_fetch *f); /* as remote_fetch_was_resent() */
 bool front_fetch_is_queued(const struct front_fetch *f);  /* it waits for a connection of the pool */
 /* After on_body has returned false: it is called with the same piece, soon. */
