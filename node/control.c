@@ -20,7 +20,7 @@
 #include "gateway/front_request.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
-#include "node/index_scrub/index_scrubber.h"
+#include "node/index_scrubber.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
 #include "node/scrubber.h"

@@ -32,8 +32,7 @@
 #include "node/env.h"
 #include "node/health/disk_watch.h"
 #include "node/health/schema_watch.h"
-#include "node/index_checks.h"
-#include "node/index_scrub/index_scrubber.h"
+#include "node/index_scrubber.h"
 #include "node/monitoring/reports.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -78,7 +77,7 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	if (guard_watch_memory() != SQLITE_OK ||
 	    double_quotes_watch(&env->double_quotes, env->config.sql.double_quoted_strings) != SQLITE_OK)
 		return errmsg_set(em, DB_INVALID, "SQLite is in use already");
-	env->double_quotes.on_log = index_checks_on_sqlite_log;
+	env->double_quotes.on_log = index_scrubber_on_sqlite_log;
 	env->double_quotes.arg = env;
 	err = store_init_sqlite(em);
 	if (err == DB_OK)
@@ -118,7 +117,7 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 		err = schema_watch_create(&env->schema, env->own.store, env->extensions, em);
 	if (err == DB_OK)
 		err = roles_create(&env->roles, env, em);
-	return err == DB_OK ? index_checks_start(env, em) : err;
+	return err == DB_OK ? index_scrubber_create(&env->index_scrubber, env, em) : err;
 }
 
 static enum db_err check_fence(const struct node_env *env)

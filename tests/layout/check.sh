@@ -114,17 +114,17 @@ gateway/dialects               engine/query engine/query/functions
 gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
 gateway/live                   common/client engine/rights gateway/dialects federation/plan
 node/health                    common/store engine/query common/wire
-node/index_scrub               common/sql common/api common/store engine/query engine/query/index_check master/writer
 node/sinks                     common/sql common/api common/store common/feed engine/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           engine/query/functions engine/query/diagnostics common/wire master/replication replica
-node                           common/feed gateway master node/health node/index_scrub node/sinks
+node                           common/feed gateway master node/health node/sinks
 node                           common/sql engine/query partition partition/plan replica/salvage
+node                           engine/query/index_check master/writer
 node/backup                    common/api common/store common/archive common/http engine/query/dump gateway/dialects
 node/backup                    common/partition gateway partition/router partition/snapshot engine/query engine/rows node
 node/monitoring                common/auth common/api common/client common/http engine/query engine/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
-node/monitoring                node/sinks partition common/sql node/index_scrub
+node/monitoring                node/sinks partition common/sql
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
 proxy/rules                    common/auth common/sql common/api engine/hrana engine/transaction

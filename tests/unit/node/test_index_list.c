@@ -1,5 +1,5 @@
 /* test_index_list.c - the order of the checks, and how long a finding lasts. */
-#include "node/index_scrub/index_list.h"
+#include "node/index_list.h"
 #include "tests/unit/unit.h"
 
 UNIT_TEST(the_first_of_the_most_urgent_indexes_is_next)

@@ -1,5 +1,5 @@
 /* index_list.c - see index_list.h. */
-#include "node/index_scrub/index_list.h"
+#include "node/index_list.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* index_scrubber.c - see index_scrubber.h. */
-#include "node/index_scrub/index_scrubber.h"
+#include "node/index_scrubber.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -17,7 +17,10 @@
 #include "engine/query/schema_conn.h"
 #include "engine/query/stale_indexes/computed_indexes.h"
 #include "master/writer/write_jobs.h"
-#include "node/index_scrub/index_list.h"
+#include "node/env.h"
+#include "node/health/disk_watch.h"
+#include "node/index_list.h"
+#include "node/roles.h"
 
 #define SCRUB_NICE      10
 #define TICK_MS         500u
@@ -26,10 +29,11 @@
 #define WORK_MS         10u /* A check in the background alternates between these two. */
 #define PAUSE_MS        40u
 #define REBUILD_WAIT_MS 600000u
+#define SNAPSHOT_SHARE  16 /* of log.max_bytes, and of the free space, which several nodes may share */
 #define FACTS_MAX       16 /* indexes of each kind; the status of all nodes must fit one message */
 
 struct index_scrubber {
-	struct index_scrubber_options options;
+	struct node_env *env;
 	char path[PATH_MAX];
 	struct thread thread;
 
@@ -52,6 +56,27 @@ struct index_scrubber {
 	uint64_t built_lsn; /* has given the last built index its name */
 };
 
+/* As in struct index_check. */
+static uint64_t log_bytes_max(void *arg)
+{
+	struct node_env *env = arg;
+	struct disk_report disk;
+	uint64_t room;
+
+	disk_watch_get_report(env->disk, &disk);
+	room = disk.free_bytes - MIN(disk.free_bytes, disk.low_space_bytes);
+	return MAX(MIN(env->config.log.max_bytes, room) / SNAPSHOT_SHARE, WAL_PAGE_SIZE);
+}
+
+/* 0: this node is no master that serves. */
+static uint64_t master_term(const struct index_scrubber *s)
+{
+	struct roles_view view;
+
+	roles_get_view(s->env->roles, &view);
+	return view.role == WIRE_ROLE_MASTER && view.ready ? view.term : 0;
+}
+
 /* ---- the file of findings */
 
 static void save_findings(struct index_scrubber *s)
@@ -59,7 +84,7 @@ static void save_findings(struct index_scrubber *s)
 	struct json *file = json_new_object();
 	struct errmsg em = {0};
 
-	json_add_int(file, "lsn", (int64_t)store_visible_lsn(s->options.store));
+	json_add_int(file, "lsn", (int64_t)store_visible_lsn(s->env->own.store));
 	pthread_mutex_lock(&s->mutex);
 	json_add(file, "indexes", index_list_describe(&s->list, INDEX_WRONG, SIZE_MAX, true));
 	pthread_mutex_unlock(&s->mutex);
@@ -89,7 +114,7 @@ static void load_findings(struct index_scrubber *s)
 static enum db_err open_connection(struct index_scrubber *s, struct errmsg *em)
 {
 	return s->db != NULL ? DB_OK
-			     : schema_conn_open(&s->db, store_open_trial, s->options.store, s->options.extensions, em);
+			     : schema_conn_open(&s->db, store_open_trial, s->env->own.store, s->env->extensions, em);
 }
 
 static void close_connection(struct index_scrubber *s)
@@ -119,7 +144,7 @@ static void want_indexes(struct index_scrubber *s, enum check_urgency urgency, b
 	}
 	if (sql_close(&q) != SQLITE_OK)
 		errmsg_set(&em, DB_IO, "cannot read the schema: %s", sqlite3_errstr(q.rc));
-	s->pass_due_ms = clock_mono_ms() + (em.err == DB_OK ? s->options.interval_ms : LIST_RETRY_MS);
+	s->pass_due_ms = clock_mono_ms() + (em.err == DB_OK ? s->env->config.store.scrub_interval_ms : LIST_RETRY_MS);
 	pthread_mutex_lock(&s->mutex);
 	s->list_failure = em;
 	pthread_mutex_unlock(&s->mutex);
@@ -134,7 +159,7 @@ static void take_requests(struct index_scrubber *s)
 	pthread_mutex_lock(&s->mutex);
 	if (asked != s->asked_seen)
 		index_list_want_findings(&s->list);
-	index_list_want_retries(&s->list, store_visible_lsn(s->options.store), clock_mono_ms());
+	index_list_want_retries(&s->list, store_visible_lsn(s->env->own.store), clock_mono_ms());
 	pthread_mutex_unlock(&s->mutex);
 	s->asked_seen = asked;
 }
@@ -142,7 +167,7 @@ static void take_requests(struct index_scrubber *s)
 /* A pass begins only after the last one has ended, or else the oldest indexes might never have their turn. */
 static void plan_pass(struct index_scrubber *s)
 {
-	const uint64_t term = s->options.master_term(s->options.arg);
+	const uint64_t term = master_term(s);
 	const struct listed_index *next;
 	enum check_urgency pending, of_suspicion;
 	bool has_passes;
@@ -157,7 +182,7 @@ static void plan_pass(struct index_scrubber *s)
 	pending = next != NULL ? next->urgency : URGENCY_NONE;
 	/* Writes keep failing on an index that is known to be wrong. */
 	of_suspicion = index_list_count(&s->list, INDEX_WRONG) > 0 ? URGENCY_BACKGROUND : URGENCY_AT_ONCE;
-	has_passes = (term != 0 && s->options.interval_ms > 0) || s->list_failure.err != DB_OK;
+	has_passes = (term != 0 && s->env->config.store.scrub_interval_ms > 0) || s->list_failure.err != DB_OK;
 	pthread_mutex_unlock(&s->mutex);
 	if (pending < s->of_renamed) {
 		want_indexes(s, s->of_renamed, true);
@@ -166,7 +191,7 @@ static void plan_pass(struct index_scrubber *s)
 	}
 	if (pending < URGENCY_AT_ONCE)
 		s->done = s->asked_seen;
-	if (pending < of_suspicion && s->options.take_suspicion(s->options.arg))
+	if (pending < of_suspicion && atomic_exchange(&s->env->suspects_index, false))
 		want_indexes(s, of_suspicion, false);
 	else if (pending == URGENCY_NONE && has_passes && clock_mono_ms() >= s->pass_due_ms)
 		want_indexes(s, URGENCY_BACKGROUND, false);
@@ -187,15 +212,15 @@ static bool may_go_on(void *arg)
 
 static struct index_result check_index(struct index_scrubber *s, const char *name)
 {
-	struct index_result result = {.verdict = INDEX_UNCHECKED, .lsn = store_visible_lsn(s->options.store)};
+	struct index_result result = {.verdict = INDEX_UNCHECKED, .lsn = store_visible_lsn(s->env->own.store)};
 	const uint64_t began_us = thread_cpu_us();
 	struct errmsg why = {0};
 
 	if (open_connection(s, &why) == DB_OK) {
-		const struct index_check check = {.store = s->options.store,
+		const struct index_check check = {.store = s->env->own.store,
 						  .db = s->db,
 						  .name = name,
-						  .log_bytes_max = s->options.log_bytes_max(s->options.arg),
+						  .log_bytes_max = log_bytes_max(s->env),
 						  .may_go_on = may_go_on,
 						  .arg = s};
 
@@ -249,7 +274,7 @@ static bool mark_stale(struct index_scrubber *s, const char *name, bool was_rebu
 				    .deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS,
 				    .done = on_marked};
 	s->is_marking = true;
-	if (s->options.submit(s->options.arg, &s->job, &em) != DB_OK) {
+	if (roles_submit(s->env->roles, &s->job, &em) != DB_OK) {
 		log_error("index \"%s\" cannot be made stale: %s", name, em.text);
 		return s->is_marking = false;
 	}
@@ -270,10 +295,10 @@ static void mend(struct index_scrubber *s, const char *name, bool is_wrong, bool
 	const uint64_t deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS;
 	enum computed_state state;
 
-	if (s->options.master_term(s->options.arg) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
+	if (master_term(s) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
 	    !mark_stale(s, name, was_rebuilt))
 		return;
-	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && s->options.master_term(s->options.arg) != 0 &&
+	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && master_term(s) != 0 &&
 	       clock_mono_ms() < deadline_ms && thread_wait(&s->thread, PAUSE_MS))
 		;
 	pthread_mutex_lock(&s->mutex);
@@ -347,8 +372,8 @@ static bool check_next(struct index_scrubber *s)
 		close_connection(s);
 		return false;
 	}
-	while (s->urgency == URGENCY_BUILT && store_visible_lsn(s->options.store) < built_lsn &&
-	       s->options.master_term(s->options.arg) != 0 && thread_wait(&s->thread, WORK_MS))
+	while (s->urgency == URGENCY_BUILT && store_visible_lsn(s->env->own.store) < built_lsn && master_term(s) != 0 &&
+	       thread_wait(&s->thread, WORK_MS))
 		;
 	result = check_index(s, name);
 	record(s, name, &result);
@@ -388,15 +413,28 @@ bool index_scrubber_is_done(struct index_scrubber *s)
 	return s->done >= s->asked;
 }
 
-void index_scrubber_verify_built(struct index_scrubber *s, const char *name)
+static void verify_built(void *env, const char *name)
 {
+	struct index_scrubber *s = ((struct node_env *)env)->index_scrubber;
+
 	pthread_mutex_lock(&s->mutex);
 	if (index_list_want(&s->list, name, URGENCY_BUILT) == NULL)
 		errmsg_set(&s->list_failure, DB_NOMEM, "out of memory");
-	s->built_lsn = store_tip_lsn(s->options.store);
+	s->built_lsn = store_tip_lsn(s->env->own.store);
 	s->has_built = true;
 	pthread_mutex_unlock(&s->mutex);
 	thread_wake(&s->thread);
+}
+
+struct index_hooks index_scrubber_hooks(struct node_env *env)
+{
+	return (struct index_hooks){.log_bytes_max = log_bytes_max, .verify_built = verify_built, .arg = env};
+}
+
+void index_scrubber_on_sqlite_log(void *env, int rc)
+{
+	if (rc == SQLITE_CORRUPT_INDEX)
+		atomic_store(&((struct node_env *)env)->suspects_index, true);
 }
 
 void index_scrubber_add_facts(struct index_scrubber *s, struct json *to, bool with_reasons)
@@ -413,16 +451,15 @@ void index_scrubber_add_facts(struct index_scrubber *s, struct json *to, bool wi
 	pthread_mutex_unlock(&s->mutex);
 }
 
-enum db_err index_scrubber_create(struct index_scrubber **out, const struct index_scrubber_options *options,
-				  struct errmsg *em)
+enum db_err index_scrubber_create(struct index_scrubber **out, struct node_env *env, struct errmsg *em)
 {
 	struct index_scrubber *s = calloc(1, sizeof(*s));
 
 	*out = s;
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	s->options = *options;
-	snprintf(s->path, sizeof(s->path), "%s/wrong-indexes", options->dir);
+	s->env = env;
+	snprintf(s->path, sizeof(s->path), "%s/wrong-indexes", env->options.id);
 	pthread_mutex_init(&s->mutex, NULL);
 	load_findings(s);
 	return thread_start(&s->thread, "index-scrubber", SCRUB_NICE, run, s, em);

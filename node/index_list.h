@@ -4,8 +4,8 @@
  * An index that is wrong or unchecked is checked again after the database has changed, because REINDEX leaves no other
  * trace. Those checks take at most a tenth of a core.
  */
-#ifndef GRIZZLY_NODE_INDEX_SCRUB_INDEX_LIST_H
-#define GRIZZLY_NODE_INDEX_SCRUB_INDEX_LIST_H
+#ifndef GRIZZLY_NODE_INDEX_LIST_H
+#define GRIZZLY_NODE_INDEX_LIST_H
 
 #include "common/json/json.h"
 #include "engine/query/index_check/index_check.h"

@@ -9,39 +9,26 @@
  *
  * The functions may be called on any thread, and never wait for the disk.
  */
-#ifndef GRIZZLY_NODE_INDEX_SCRUB_INDEX_SCRUBBER_H
-#define GRIZZLY_NODE_INDEX_SCRUB_INDEX_SCRUBBER_H
+#ifndef GRIZZLY_NODE_INDEX_SCRUBBER_H
+#define GRIZZLY_NODE_INDEX_SCRUBBER_H
 
 #include "common/json/json.h"
-#include "common/store/store.h"
+#include "master/master.h"
 
 struct index_scrubber;
-struct write_job;
+struct node_env;
 
-/* All pointers are borrowed. */
-struct index_scrubber_options {
-	struct store *store;
-	const struct extensions *extensions;
-	const char *dir;                      /* the node's own */
-	uint64_t interval_ms;                 /* 0: there are no checks in the background */
-	uint64_t (*master_term)(void *arg);   /* 0: this node is no master that serves */
-	bool (*take_suspicion)(void *arg);    /* whether a write has missed an entry since the last call */
-	uint64_t (*log_bytes_max)(void *arg); /* as in struct index_check */
-	enum db_err (*submit)(void *arg, struct write_job *job, struct errmsg *em);
-	void *arg;
-};
-
-/* Free *out also after an error. */
-enum db_err index_scrubber_create(struct index_scrubber **out, const struct index_scrubber_options *options,
-				  struct errmsg *em);
+/* Call it after roles_create(), and before any request arrives. Free *out also after an error. */
+enum db_err index_scrubber_create(struct index_scrubber **out, struct node_env *env, struct errmsg *em);
 void index_scrubber_stop(struct index_scrubber *s); /* NULL is fine */
 void index_scrubber_free(struct index_scrubber *s); /* after the writer has stopped; NULL is fine */
 
 /* Checks all indexes at once, or else those that have a finding and the suspects, which are another node's fact. */
 void index_scrubber_ask(struct index_scrubber *s, bool for_all, const struct json *suspects);
 bool index_scrubber_is_done(struct index_scrubber *s); /* with all that it was asked */
-/* Checks an index at once that was just built online. */
-void index_scrubber_verify_built(struct index_scrubber *s, const char *name);
+/* For the writer, which has an index checked at once that it has just built online. */
+struct index_hooks index_scrubber_hooks(struct node_env *env);
+void index_scrubber_on_sqlite_log(void *env, int rc); /* takes the result code of each message in SQLite's log */
 /* Adds the facts about wrong and unchecked indexes (node_facts.h) to an object. A reason may quote a row. */
 void index_scrubber_add_facts(struct index_scrubber *s, struct json *to, bool with_reasons);
 
