@@ -11,7 +11,7 @@ SELECTED = """
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
     dialects/ -dialects/*memory -dialects/*members dump_and_load/ openapi/ read_port/
     forwarding/answers_of forwarding/failure_midway forwarding/session_writes tracing/each_answer tracing/request_keeps
-    clients/ -clients/*_in_java@ -clients/partitioned -clients/the_preload -clients/*large_values console/reports
+    clients/ -clients/partitioned -clients/the_preload -clients/*large_values console/reports
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
     transactions/a_deferred transactions/errors transactions/*temporary
     transactions/all_kinds
