@@ -86,6 +86,7 @@ master/writer                  common/feed engine/locks engine/transaction maste
 master/writer                  engine/claims engine/claims/rules engine/claims/finder engine/query/adoption
 master/writer                  common/partition partition/participant
 replica/salvage                common/sql common/api common/wal common/store engine/query/functions engine/query
+replica/salvage                common/store/adoption
 replica                        common/api common/wal common/store engine/query common/wire replica/salvage
 gateway                        common/api common/store common/client common/http engine/query engine/query/diagnostics
 gateway                        engine/query/dump engine/rows engine/transaction common/wire federation/plan federation
