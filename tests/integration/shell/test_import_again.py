@@ -72,6 +72,8 @@ def replace_keeps_children_beside_a_timestamp_trigger(c):
                             "BEGIN SELECT RAISE(ABORT, 'fixed'); END", "1,a,Ann,2\n3,c,Cleo,2\n", "line 2: fixed"),
     "an_ignoring_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(IGNORE); END",
                             "1,a,Ann,2\n", '_sale"'),
+    "an_ignoring_condition": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} WHEN RAISE(IGNORE) BEGIN SELECT 1; END",
+                              "1,a,Ann,2\n", '_sale"'),
     "a_trigger_on_its_own_rows": ("CREATE TRIGGER {0}_u AFTER UPDATE OF name ON {0} "
                                   "BEGIN UPDATE {0} SET level = 9 WHERE id = new.id; END", "1,a,Ann,2\n", '_sale"'),
     "a_counter_beside_a_time": ("CREATE TRIGGER {0}_u AFTER UPDATE OF id ON {0} BEGIN UPDATE {0} "
