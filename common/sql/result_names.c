@@ -17,6 +17,7 @@ struct naming {
 	size_t copied;          /* bytes of the statement */
 	sql_column_test *needs_name;
 	const char *keywords; /* that begin the lists of columns */
+	bool may_use_names;
 };
 
 /* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
@@ -66,37 +67,62 @@ static bool may_use_names(struct sql_lexer l)
 	return false;
 }
 
-/* SQLite's name includes the comments before the next token. */
-static void name_column(struct naming *n, struct sql_lexer column)
+/* The ORDER BY of the SELECT whose columns end at `rest`. */
+static struct sql_lexer find_order(struct sql_lexer rest)
+{
+	sql_take_until(&rest, STOP_AT(CLAUSE_ORDER));
+	return sql_take_until(&rest, STOP_AT(CLAUSE_LIMIT));
+}
+
+static bool uses_name(struct sql_lexer order, struct sql_lexer alias)
+{
+	const struct sql_token name = sql_token_take(&alias);
+
+	for (struct sql_token t; sql_token_next(&order, &t);)
+		if (t.kind == SQL_TOKEN_QUOTED && *t.start != '\'' && sql_token_same_name(&t, &name))
+			return true;
+	return false;
+}
+
+/* SQLite's name includes the comments before the next token. ORDER BY prefers an alias to a table's column, so a name
+ * that it uses must not become one. */
+static void name_column(struct naming *n, struct sql_lexer column, struct sql_lexer order)
 {
 	const size_t start = (size_t)(column.p - n->plain.p), end = (size_t)(column.end - n->plain.p);
 	const char *name_end = sql_skip_space(column.end, n->plain.end);
+	struct buf alias = {0};
 
 	if (!n->needs_name(n->given + start, n->given + end) || sql_column_has_alias(column))
 		return;
 	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
 		name_end--;
-	buf_put(n->out, n->given + n->copied, end - n->copied);
-	buf_puts(n->out, " AS ");
-	sql_put_identifier(n->out, column.p, (size_t)(name_end - column.p));
-	n->copied = end;
+	sql_put_identifier(&alias, column.p, (size_t)(name_end - column.p));
+	if (!alias.failed && !uses_name(order, sql_span(&alias))) {
+		buf_put(n->out, n->given + n->copied, end - n->copied);
+		buf_printf(n->out, " AS %.*s", SPAN(sql_span(&alias)));
+		n->copied = end;
+	}
+	n->out->failed |= alias.failed;
+	buf_fini(&alias);
 }
 
 /* The names inside a column are visible only there, but those of a CTE and of a subquery in FROM are outside too. */
 static void name_columns(struct naming *n, struct sql_lexer l, unsigned depth)
 {
 	for (struct sql_token t; sql_token_next(&l, &t);) {
-		struct sql_lexer list, column;
+		struct sql_lexer list, column, order = {l.end, l.end};
 
 		if (!sql_token_is_any(&t, n->keywords))
 			continue;
 		if (!sql_take_keyword(&l, "DISTINCT"))
 			sql_take_keyword(&l, "ALL");
 		list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
+		if (n->may_use_names)
+			order = find_order(l);
 		while (sql_take_item(&list, &column)) {
 			if (depth < DEPTH_MAX && may_use_names(column))
 				name_columns(n, column, depth + 1);
-			name_column(n, column);
+			name_column(n, column, order);
 		}
 	}
 }
@@ -111,6 +137,7 @@ static void put_named(struct buf *out, struct sql_lexer statement, sql_column_te
 		sql_put_without_locks(&plain, statement.p, statement.end);
 	if (plain.len > 0 && !plain.failed) {
 		n.plain = sql_span(&plain);
+		n.may_use_names = may_use_names(n.plain);
 		name_columns(&n, n.plain, 0);
 	}
 	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);

@@ -466,6 +466,10 @@ def a_column_with_a_parameter_keeps_its_name(ctx):
                 "SELECT * FROM (SELECT k + :a FROM t) NATURAL JOIN (SELECT k + :a FROM t WHERE k > 3)",
                 'UPDATE t SET v = (SELECT max("i + :a") FROM (SELECT i + :a FROM plain)) RETURNING v + :a',
                 'INSERT INTO plain SELECT "k + :a" FROM (SELECT k + :a FROM t) RETURNING i',
+                'SELECT :a, ":a" FROM (SELECT k AS ":a" FROM t) ORDER BY ":a" DESC LIMIT 2',
+                'SELECT :a, -k AS ":a" FROM t ORDER BY ":a" LIMIT 2',
+                'INSERT INTO t SELECT :a, ":a" FROM (SELECT k AS ":a" FROM t) ORDER BY ":a" DESC LIMIT 1 '
+                "ON CONFLICT DO UPDATE SET v = excluded.v RETURNING v",
                 "CREATE TABLE one AS SELECT k + :a FROM t", "SELECT * FROM one WHERE :a",
                 'CREATE TABLE two AS SELECT "k + :a" FROM (SELECT k + :a FROM t)', "SELECT * FROM two WHERE :a"):
         ours, theirs = g.ok(sql, {"a": 1}), model.execute(sql, {"a": 1})
