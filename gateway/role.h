@@ -52,14 +52,14 @@ struct txn_gate {
 /* Each is called with `roles`, by any thread. */
 struct role_functions {
 	struct roles *roles;
-	void (*get_view)(struct roles *r, struct roles_view *out);
+	struct roles_view (*get_view)(struct roles *r);
 	/* DB_CLOSED: not the master. DB_FULL: the disk is low on space, em says so. Otherwise as master_submit(). */
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
 	void (*abandon_lock)(struct roles *r, uint64_t holder); /* as writer_abandon_lock() */
 	/* As writer_find(); WRITER_UNSURE: not the master. */
 	enum writer_knowledge (*find_write)(struct roles *r, const char *request_id);
 	/* As the master counts them; before the first change, and on a replica of a cluster on one host, those of the configuration. */
-	void (*get_members)(struct roles *r, struct members *out);
+	struct members (*get_members)(struct roles *r);
 	/* Asks the replicas at once; frontend_on_lease() follows when the lease has grown. */
 	void (*renew_lease)(struct roles *r);
 	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
@@ -70,10 +70,7 @@ struct role_functions {
 
 static inline struct roles_view role_view(const struct role_functions *role)
 {
-	struct roles_view view;
-
-	role->get_view(role->roles, &view);
-	return view;
+	return role->get_view(role->roles);
 }
 
 static inline void role_note_reader(const struct role_functions *role)

@@ -166,7 +166,7 @@ static void ask_others(struct front_request *req, const char *id, uint64_t forgo
 	a->req = req;
 	a->forgotten_lsn = forgotten_lsn;
 	memcpy(a->id, id, sizeof(a->id));
-	role->get_members(role->roles, &a->members);
+	a->members = role->get_members(role->roles);
 	a->search.done = on_searched;
 	if (catalog != NULL && partition_set_count(catalog->members) > 1)
 		partition_search(&a->search, req, catalog,

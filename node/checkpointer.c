@@ -57,9 +57,8 @@ struct checkpointer {
 /* Lowers an LSN up to which the log is to go, so that the archive keeps its records. */
 static uint64_t spare_archive(struct checkpointer *c, uint64_t keep_lsn)
 {
-	struct archiver_status archive;
+	const struct archiver_status archive = archiver_get_status(c->env->archiver);
 
-	archiver_get_status(c->env->archiver, &archive);
 	return archive.on ? MIN(keep_lsn, archive.archived_lsn + 1) : keep_lsn;
 }
 
@@ -67,8 +66,6 @@ static uint64_t spare_archive(struct checkpointer *c, uint64_t keep_lsn)
  * records that are to go, unless it fails. Its cursor then keeps those that it has begun. */
 static void await_archive(struct checkpointer *c, const struct archiver_status *archive, struct retention_plan *plan)
 {
-	struct roles_view view;
-
 	if (!plan->over || !archive->on || archive->archived_lsn + 1 >= plan->keep_lsn) {
 		c->archive_until_ms = 0;
 		return;
@@ -76,8 +73,8 @@ static void await_archive(struct checkpointer *c, const struct archiver_status *
 	archiver_hurry(c->env->archiver, plan->keep_lsn - 1);
 	if (c->archive_until_ms == 0)
 		c->archive_until_ms = clock_mono_ms() + ARCHIVE_MS;
-	roles_get_view(c->env->roles, &view);
-	if (view.role == WIRE_ROLE_MASTER && !archive->has_failed && clock_mono_ms() < c->archive_until_ms)
+	if (roles_get_view(c->env->roles).role == WIRE_ROLE_MASTER && !archive->has_failed &&
+	    clock_mono_ms() < c->archive_until_ms)
 		plan->keep_lsn = archive->archived_lsn + 1;
 }
 
@@ -85,14 +82,13 @@ static void await_archive(struct checkpointer *c, const struct archiver_status *
 static bool decide(struct checkpointer *c, struct retention_plan *plan)
 {
 	const struct retention_policy policy = disk_use_policy(c->env);
-	struct archiver_status archive;
+	const struct archiver_status archive = archiver_get_status(c->env->archiver);
 	struct wal *wal = store_wal(c->env->own.store);
 	struct retention_facts facts = {.log_bytes = wal_size_bytes(wal),
 					.keep_lsn = wal_lsn_within(wal, policy.keep_bytes),
 					.cut_lsn = wal_lsn_within(wal, retention_after_cut(&policy))};
 
 	facts.needed_lsn = wal_segment_first_lsn(wal, store_visible_lsn(c->env->own.store));
-	archiver_get_status(c->env->archiver, &archive);
 	facts.archiving = archive.on;
 	facts.archived_lsn = archive.archived_lsn;
 	retention_decide(&policy, &facts, plan);
@@ -116,13 +112,9 @@ static void spare_disk(struct checkpointer *c)
 static void trim_damage(struct checkpointer *c)
 {
 	uint64_t keep_lsn = scrubber_take_trim_lsn(c->env->scrubber);
-	struct archiver_status archive;
 	struct errmsg em = {0};
 
-	if (keep_lsn == 0)
-		return;
-	archiver_get_status(c->env->archiver, &archive);
-	if ((!archive.on || archive.archived_lsn + 1 >= keep_lsn) &&
+	if (keep_lsn != 0 && spare_archive(c, keep_lsn) == keep_lsn &&
 	    store_checkpoint(c->env->own.store, keep_lsn, &em) != DB_OK)
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 }
@@ -373,14 +365,13 @@ static void run(void *arg)
 
 void checkpointer_run_at_stop(struct node_env *env)
 {
-	struct disk_report disk;
 	struct errmsg em = {0};
 
 	/* With "async", the next master may lack committed records, which can be cut and salvaged only from the log. */
 	if ((env->config.durability == DURABILITY_ASYNC && env->members > 1) || !standing_counts(env->own.standing))
 		return;
-	disk_watch_get_report(env->disk, &disk);
-	if (store_checkpoint_backlog(env->own.store) > MIN(AT_STOP_BYTES_MAX, disk.free_bytes / env->members))
+	if (store_checkpoint_backlog(env->own.store) >
+	    MIN(AT_STOP_BYTES_MAX, disk_watch_get_report(env->disk).free_bytes / env->members))
 		return;
 	if (store_checkpoint(env->own.store, 0, &em) != DB_OK)
 		log_warn("checkpoint failed, the old one stands: %s", em.text);

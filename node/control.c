@@ -98,9 +98,8 @@ static void put_transfer(struct control *c, struct wire_node_status *status)
 
 static void put_archive(struct control *c, struct wire_archive *out)
 {
-	struct archiver_status archive;
+	const struct archiver_status archive = archiver_get_status(c->env->archiver);
 
-	archiver_get_status(c->env->archiver, &archive);
 	c->env->frontend->archive_fails = archive.error[0] != '\0';
 	out->archived_lsn = archive.archived_lsn;
 	out->hole_lsn = archive.hole_lsn;
@@ -131,9 +130,8 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 static void put_index_scrub(struct control *c, struct buf *out)
 {
 	struct json *state = json_new_object();
-	struct roles_view view;
+	const struct roles_view view = roles_get_view(c->env->roles);
 
-	roles_get_view(c->env->roles, &view);
 	json_add_bool(state, "master", view.role == WIRE_ROLE_MASTER);
 	json_add_bool(state, "ready", view.ready);
 	json_add_bool(state, "running", !index_scrubber_is_done(c->env->index_scrubber)); /* The facts are not older. */
@@ -145,9 +143,8 @@ static void put_index_scrub(struct control *c, struct buf *out)
 
 static void put_scrub_answer(struct control *c, const struct json *request, bool begins, struct buf *out)
 {
-	struct scrubber_status s;
+	const struct scrubber_status s = scrubber_get_status(c->env->scrubber);
 
-	scrubber_get_status(c->env->scrubber, &s);
 	if (begins) {
 		scrubber_ask(c->env->scrubber);
 		index_scrubber_ask(c->env->index_scrubber, json_get_bool(request, "all_indexes"),

@@ -62,10 +62,9 @@ static struct log_need find_need(const struct node_env *env)
 	struct wal *wal = store_wal(env->own.store);
 	struct replication_peer peers[MEMBERS_MAX];
 	const size_t peer_count = roles_get_peers(env->roles, peers, MEMBERS_MAX);
-	struct archiver_status archive;
+	const struct archiver_status archive = archiver_get_status(env->archiver);
 	struct store_status store;
 
-	archiver_get_status(env->archiver, &archive);
 	if (archive.on)
 		note_need(&need, archive.archived_lsn + 1, "the archive");
 	for (size_t i = 0; i < peer_count; i++)
@@ -80,11 +79,8 @@ static struct log_need find_need(const struct node_env *env)
 bool disk_use_is_filling(const struct node_env *env)
 {
 	const struct retention_policy policy = disk_use_policy(env);
-	struct retention_disk disk;
-	struct disk_report report;
+	const struct retention_disk disk = disk_use_measure(env, disk_watch_get_report(env->disk).free_bytes);
 
-	disk_watch_get_report(env->disk, &report);
-	disk = disk_use_measure(env, report.free_bytes);
 	return retention_disk_is_filling(&policy, &disk, wal_bytes_from(store_wal(env->own.store), find_need(env).lsn));
 }
 

@@ -60,21 +60,10 @@ struct index_scrubber {
 static uint64_t log_bytes_max(void *arg)
 {
 	struct node_env *env = arg;
-	struct disk_report disk;
-	uint64_t room;
+	const struct disk_report disk = disk_watch_get_report(env->disk);
+	const uint64_t room = disk.free_bytes - MIN(disk.free_bytes, disk.low_space_bytes);
 
-	disk_watch_get_report(env->disk, &disk);
-	room = disk.free_bytes - MIN(disk.free_bytes, disk.low_space_bytes);
 	return MAX(MIN(env->config.log.max_bytes, room) / SNAPSHOT_SHARE, WAL_PAGE_SIZE);
-}
-
-/* 0: this node is no master that serves. */
-static uint64_t master_term(const struct index_scrubber *s)
-{
-	struct roles_view view;
-
-	roles_get_view(s->env->roles, &view);
-	return view.role == WIRE_ROLE_MASTER && view.ready ? view.term : 0;
 }
 
 /* ---- the file of findings */
@@ -167,7 +156,7 @@ static void take_requests(struct index_scrubber *s)
 /* A pass begins only after the last one has ended, or else the oldest indexes might never have their turn. */
 static void plan_pass(struct index_scrubber *s)
 {
-	const uint64_t term = master_term(s);
+	const uint64_t term = roles_master_term(s->env->roles);
 	const struct listed_index *next;
 	enum check_urgency pending, of_suspicion;
 	bool has_passes;
@@ -295,10 +284,10 @@ static void mend(struct index_scrubber *s, const char *name, bool is_wrong, bool
 	const uint64_t deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS;
 	enum computed_state state;
 
-	if (master_term(s) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
+	if (roles_master_term(s->env->roles) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
 	    !mark_stale(s, name, was_rebuilt))
 		return;
-	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && master_term(s) != 0 &&
+	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && roles_master_term(s->env->roles) != 0 &&
 	       clock_mono_ms() < deadline_ms && thread_wait(&s->thread, PAUSE_MS))
 		;
 	pthread_mutex_lock(&s->mutex);
@@ -372,8 +361,8 @@ static bool check_next(struct index_scrubber *s)
 		close_connection(s);
 		return false;
 	}
-	while (s->urgency == URGENCY_BUILT && store_visible_lsn(s->env->own.store) < built_lsn && master_term(s) != 0 &&
-	       thread_wait(&s->thread, WORK_MS))
+	while (s->urgency == URGENCY_BUILT && store_visible_lsn(s->env->own.store) < built_lsn &&
+	       roles_master_term(s->env->roles) != 0 && thread_wait(&s->thread, WORK_MS))
 		;
 	result = check_index(s, name);
 	record(s, name, &result);

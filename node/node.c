@@ -97,11 +97,10 @@ static enum db_err start(struct node_env *env, struct errmsg *em)
  * none. */
 static void follow_news(struct node_env *env, struct snapshot_target **snapshot)
 {
-	struct roles_news news;
+	const struct roles_news news = roles_take_news(env->roles);
 	struct errmsg em = {0};
 	enum db_err err = DB_OK;
 
-	roles_take_news(env->roles, &news);
 	*snapshot = news.snapshot;
 	if (news.diverged && !own_store_stands_in(&env->own)) {
 		err = own_store_set_standing(&env->own, STANDING_WRONG, &em);
@@ -127,7 +126,7 @@ static enum db_err follow_role(struct node_env *env, struct snapshot_target **sn
 	if (err != DB_OK)
 		return err;
 	follow_news(env, snapshot);
-	roles_get_view(env->roles, &view);
+	view = roles_get_view(env->roles);
 	is_master = view.role == WIRE_ROLE_MASTER;
 	prctl(PR_SET_NAME, is_master ? "grizzly-master" : "grizzly-replica"); /* what ps and top show */
 	if (env->endpoint_fd >= 0)

@@ -147,10 +147,7 @@ static enum query_code pin_group(void *env, sqlite3 *db, struct feed_group_rows 
 
 static bool confirm_lease(struct roles *r, uint64_t at_us)
 {
-	struct roles_view view;
-
-	roles_get_view(r, &view);
-	if (at_us < view.lease_until_us)
+	if (at_us < roles_get_view(r).lease_until_us)
 		return true;
 	roles_renew_lease(r);
 	return false;
@@ -301,7 +298,7 @@ static void leave_clients(struct node_env *env, uint64_t wait_ms)
 		return;
 	atomic_store(&env->host_drains, true);
 	do {
-		roles_get_view(env->roles, &view);
+		view = roles_get_view(env->roles);
 		if (view.role != WIRE_ROLE_REPLICA || !view.ready)
 			return;
 		http_server_get_counters(env->server, &counters);

@@ -32,13 +32,14 @@ void roles_stop(struct roles *r);
 void roles_free(struct roles *r); /* stops first; NULL is fine */
 
 /* What the gateway asks of the roles: see gateway/role.h. */
-void roles_get_view(struct roles *r, struct roles_view *out);
+struct roles_view roles_get_view(struct roles *r);
 enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *em);
 void roles_abandon_lock(struct roles *r, uint64_t holder);
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id);
 void roles_note_reader(struct roles *r);
-void roles_get_members(struct roles *r, struct members *out);
+struct members roles_get_members(struct roles *r);
 enum db_err roles_read_committed_members(struct roles *r, struct members *out);
+uint64_t roles_master_term(struct roles *r); /* 0: this node is no master that serves */
 /* Of a replica: the master that it heard of last; "": none. */
 void roles_get_master_id(struct roles *r, char out[WIRE_NAME_MAX]);
 void roles_renew_lease(struct roles *r);
@@ -86,7 +87,7 @@ struct roles_news {
 
 /* On the main thread, likewise. A node that is rebuilding streams and acknowledges like any other, but promises no term
  * to the supervisor and is not promoted: an election must not count on a log that may lack acknowledged records. */
-void roles_take_news(struct roles *r, struct roles_news *out);
+struct roles_news roles_take_news(struct roles *r);
 void roles_set_rebuilt(struct roles *r);
 
 /* As replication_cut_slow(); nothing on a replica. Any thread. */
@@ -101,6 +102,6 @@ bool roles_is_stuck(struct roles *r, char why[WIRE_REASON_MAX]);
 void roles_get_status(struct roles *r, struct wire_node_status *out);
 /* As replication_get_peers() and writer_get_counters(); 0 and zeroes on a replica. */
 size_t roles_get_peers(struct roles *r, struct replication_peer *out, size_t max);
-void roles_get_write_counters(struct roles *r, struct writer_counters *out);
+struct writer_counters roles_get_write_counters(struct roles *r);
 
 #endif

@@ -77,7 +77,7 @@ void roles_look_after_hosts(struct roles *r)
 
 	if (!roles_has_hosts(r))
 		return;
-	roles_get_host_members(r, &members);
+	members = roles_get_host_members(r);
 	remote_access_set_members(r->env->access, &members);
 	if ((returned = lease_links_take_returned(r->lease)) != 0) {
 		pthread_rwlock_rdlock(&r->lock);
@@ -116,28 +116,29 @@ void roles_read_tip_members(struct roles *r)
 		replica_try_while_idle(r->replica, read_tip_members, r);
 }
 
-static void copy_tip_members(struct roles *r, struct members *out)
+static struct members copy_tip_members(struct roles *r)
 {
+	struct members members;
+
 	pthread_mutex_lock(&r->news_mutex);
-	*out = r->tip_members;
+	members = r->tip_members;
 	pthread_mutex_unlock(&r->news_mutex);
+	return members;
 }
 
-void roles_get_tip_members(struct roles *r, struct members *out)
+struct members roles_get_tip_members(struct roles *r)
 {
-	struct members heard;
+	const struct members heard = lease_links_get_members(r->lease), tip = copy_tip_members(r);
 
-	lease_links_get_members(r->lease, &heard);
-	copy_tip_members(r, out);
-	if (heard.version == out->version && lease_links_left_ms(r->lease) > 0)
-		return;
+	if (heard.version == tip.version && lease_links_left_ms(r->lease) > 0)
+		return tip;
 	roles_read_tip_members(r);
-	copy_tip_members(r, out);
+	return copy_tip_members(r);
 }
 
-void roles_get_host_members(struct roles *r, struct members *out)
+struct members roles_get_host_members(struct roles *r)
 {
-	lease_links_get_members(r->lease, out);
-	if (!members_name_hosts(out))
-		copy_tip_members(r, out);
+	const struct members heard = lease_links_get_members(r->lease);
+
+	return members_name_hosts(&heard) ? heard : copy_tip_members(r);
 }

@@ -55,10 +55,10 @@ struct roles {
 void roles_advance_drain(struct roles *r);
 
 /* roles_hosts.c */
-void roles_get_host_members(struct roles *r, struct members *out); /* the last master's, or else the log's */
+struct members roles_get_host_members(struct roles *r);    /* the last master's, or else the log's */
 void roles_lead(void *arg, const struct members *members); /* arg: the roles. The master's lease counts by these */
 /* The rest on a replica, with the lock held. Reading is skipped while a message is handled, which the exclusive lock rules out. */
 void roles_read_tip_members(struct roles *r);
-void roles_get_tip_members(struct roles *r, struct members *out); /* reads them again if they may have changed */
+struct members roles_get_tip_members(struct roles *r); /* reads them again if they may have changed */
 
 #endif

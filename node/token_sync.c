@@ -54,9 +54,8 @@ static bool is_empty(const struct token_set *set)
 
 static bool needs_row(const struct token_sync *t)
 {
-	struct members members;
+	const struct members members = roles_get_members(t->env->roles);
 
-	roles_get_members(t->env->roles, &members);
 	return members_name_hosts(&members);
 }
 
@@ -223,10 +222,9 @@ static enum db_err send_offer(struct token_sync *t, const char *master, const st
 static enum db_err publish(struct token_sync *t, struct errmsg *em)
 {
 	struct buf sealed = {0};
-	struct roles_view view;
+	const struct roles_view view = roles_get_view(t->env->roles);
 	enum db_err err;
 
-	roles_get_view(t->env->roles, &view);
 	if (!view.ready || (view.role == WIRE_ROLE_REPLICA && !view.lag_known) || atomic_load(&t->writing) ||
 	    clock_mono_ms() < t->publish_ms)
 		return DB_BUSY;
@@ -248,7 +246,7 @@ static enum db_err synchronize(struct token_sync *t, struct errmsg *em)
 	enum db_err err = read_row(t, em);
 
 	tokens_look(t->env->tokens);
-	tokens_get_counters(t->env->tokens, &counters);
+	counters = tokens_get_counters(t->env->tokens);
 	t->merge_due |= counters.changes_total != t->file_changes;
 	t->file_changes = counters.changes_total;
 	if (err == DB_OK && t->merge_due)

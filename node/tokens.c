@@ -155,11 +155,13 @@ struct auth *tokens_auth(struct tokens *t)
 	return t->auth;
 }
 
-void tokens_get_counters(struct tokens *t, struct tokens_counters *out)
+struct tokens_counters tokens_get_counters(struct tokens *t)
 {
-	out->tokens = auth_token_count(t->auth);
+	struct tokens_counters counters = {.tokens = auth_token_count(t->auth)};
+
 	pthread_mutex_lock(&t->mutex);
-	out->failures_total = t->failures_total;
-	out->changes_total = t->changes_total;
+	counters.failures_total = t->failures_total;
+	counters.changes_total = t->changes_total;
 	pthread_mutex_unlock(&t->mutex);
+	return counters;
 }

@@ -38,6 +38,6 @@ struct tokens_counters {
 	uint64_t failures_total; /* a file could not be used */
 	uint64_t changes_total;  /* a file was loaded, or that was tried */
 };
-void tokens_get_counters(struct tokens *t, struct tokens_counters *out);
+struct tokens_counters tokens_get_counters(struct tokens *t);
 
 #endif

@@ -223,10 +223,9 @@ void rqlite_on_nodes(void *, struct http_request *http)
 static void get_master_address(const struct frontend_options *options, const struct roles_view *view,
 			       char out[CONFIG_ADDRESS_MAX])
 {
-	struct members members;
+	const struct members members = options->role.get_members(options->role.roles);
 	unsigned n;
 
-	options->role.get_members(options->role.roles, &members);
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &members.entries[n];
 

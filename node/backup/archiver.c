@@ -102,21 +102,12 @@ static void note_file(struct archiver *a, const struct archive_entry *entry)
 
 /* ---- the master */
 
-/* The term in which this node is a ready master; 0: it is none. */
-static uint64_t master_term(const struct archiver *a)
-{
-	struct roles_view view;
-
-	roles_get_view(a->env->roles, &view);
-	return view.role == WIRE_ROLE_MASTER && view.ready ? view.term : 0;
-}
-
 bool archiver_is_cancelled(void *arg)
 {
 	struct archiver *a = arg;
 	const uint64_t stop_at_ms = atomic_load(&a->stop_at_ms);
 
-	return stop_at_ms != 0 ? clock_mono_ms() >= stop_at_ms : master_term(a) != a->term;
+	return stop_at_ms != 0 ? clock_mono_ms() >= stop_at_ms : roles_master_term(a->env->roles) != a->term;
 }
 
 /* After an "async" failover, any part of the log may differ from the archive. */
@@ -152,7 +143,7 @@ static struct wal_pos find_discardable(const struct archiver *a, bool had_confli
 
 	if (a->env->config.durability != DURABILITY_ASYNC || had_conflict)
 		return mark;
-	roles_get_members(a->env->roles, &members);
+	members = roles_get_members(a->env->roles);
 	if (mark.lsn == 0 || (members_name_hosts(&members) && mark.term + 1 != a->term))
 		return (struct wal_pos){.term = a->term};
 	return mark;
@@ -352,8 +343,12 @@ static void work_as_replica(struct archiver *a)
 
 /* ---- the thread */
 
-static void change_term(struct archiver *a, uint64_t term)
+static void follow_term(struct archiver *a)
 {
+	const uint64_t term = roles_master_term(a->env->roles);
+
+	if (term == a->term)
+		return;
 	a->term = term;
 	a->began = a->knows_end = false;
 	a->not_before_ms = a->retry_ms = a->written_ms = 0;
@@ -382,7 +377,7 @@ static void mark_host(struct archiver *a)
 
 	if (archiver_has_bucket(a) || !a->env->is_original)
 		return;
-	roles_get_members(a->env->roles, &members);
+	members = roles_get_members(a->env->roles);
 	if (members.version == 0)
 		return;
 	if (!members_name_hosts(&members)) /* After a recovery, an older mark would ask for the lost hosts for ever. */
@@ -401,12 +396,9 @@ static void mark_host(struct archiver *a)
 
 static void work(struct archiver *a)
 {
-	const uint64_t term = master_term(a);
-
-	if (term != a->term)
-		change_term(a, term);
+	follow_term(a);
 	mark_host(a);
-	if (term != 0)
+	if (a->term != 0)
 		archiver_work_as_master(a, false);
 	else
 		work_as_replica(a);
@@ -415,14 +407,11 @@ static void work(struct archiver *a)
 
 static void work_last_time(struct archiver *a)
 {
-	const uint64_t term = master_term(a);
-
-	if (term != a->term)
-		change_term(a, term);
+	follow_term(a);
 	mark_host(a); /* The members may have changed since the last look. */
 	if (a->must_finish)
 		archiver_finish(a);
-	else if (term != 0)
+	else if (a->term != 0)
 		archiver_work_as_master(a, true);
 }
 
@@ -446,21 +435,23 @@ static void run(void *arg)
 
 /* ---- life */
 
-void archiver_get_status(struct archiver *a, struct archiver_status *out)
+struct archiver_status archiver_get_status(struct archiver *a)
 {
+	struct archiver_status status;
 	const uint64_t since_ms = atomic_load(&a->waiting_since_ms);
 
 	pthread_mutex_lock(&a->mutex);
-	*out = a->status;
+	status = a->status;
 	pthread_mutex_unlock(&a->mutex);
-	out->archived_lsn = atomic_load(&a->env->archived_lsn);
-	out->lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
-	out->has_failed = out->error[0] != '\0';
-	if (!out->has_failed && a->env->is_original && out->lag_ms > archive_lag_limit_ms(&a->env->config))
-		snprintf(out->error, sizeof(out->error),
+	status.archived_lsn = atomic_load(&a->env->archived_lsn);
+	status.lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
+	status.has_failed = status.error[0] != '\0';
+	if (!status.has_failed && a->env->is_original && status.lag_ms > archive_lag_limit_ms(&a->env->config))
+		snprintf(status.error, sizeof(status.error),
 			 "the writes after LSN %" PRIu64
 			 " have waited too long, because the store is too slow or hangs",
-			 out->archived_lsn);
+			 status.archived_lsn);
+	return status;
 }
 
 enum archiver_history archiver_history(struct archiver *a, uint64_t term)
@@ -515,7 +506,7 @@ void archiver_stop(struct archiver *a)
 	if (a == NULL || !a->thread.started)
 		return;
 	atomic_store(&a->stop_at_ms, clock_mono_ms() + (last_stop_has_begun() ? LAST_STOP_MS : RESTART_MS));
-	a->must_finish = last_stop_await_turn(master_term(a) != 0, &turn_fd);
+	a->must_finish = last_stop_await_turn(roles_master_term(a->env->roles) != 0, &turn_fd);
 	if (a->must_finish && atomic_load(&a->env->archived_lsn) < archiver_last_write(a) &&
 	    last_stop_fail(archiver_last_write(a), "the archive did not respond before the stop", &em) != DB_OK)
 		log_error("archive: %s", em.text);

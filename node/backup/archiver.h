@@ -52,7 +52,7 @@ struct archiver_status {
 	char error[ERRMSG_TEXT_MAX]; /* why it does not get on, or not fast enough; "": it does */
 	bool has_failed;             /* the error is more than a long lag */
 };
-void archiver_get_status(struct archiver *a, struct archiver_status *out); /* any thread */
+struct archiver_status archiver_get_status(struct archiver *a); /* any thread */
 /* The disk is short of space, so the records up to lsn do not wait for the interval. Only if the archive is on. */
 void archiver_hurry(struct archiver *a, uint64_t lsn);
 

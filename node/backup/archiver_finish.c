@@ -19,10 +19,7 @@
 
 static bool has_met_master(const struct archiver *a)
 {
-	struct roles_view view;
-
-	roles_get_view(a->env->roles, &view);
-	return a->env->served_term != 0 || view.lag_known;
+	return roles_get_view(a->env->roles).lag_known || a->env->served_term != 0;
 }
 
 /* The last record that a restore must have. A node that has not met a master since its start does not know which of

@@ -213,23 +213,25 @@ bool disk_watch_is_log_full(struct disk_watch *w)
 	return atomic_load(&w->free_bytes) < atomic_load(&w->log_full_bytes);
 }
 
-void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
+struct disk_report disk_watch_get_report(struct disk_watch *w)
 {
+	struct disk_report report;
 	uint64_t now_ms = clock_mono_ms();
 
 	pthread_mutex_lock(&w->mutex);
 	if (w->looked_ms != 0 && now_ms > w->looked_ms + PULSE_UNSEEN_MS)
 		disk_pulse_forgive(&w->pulse, now_ms - w->looked_ms - PULSE_UNSEEN_MS);
 	w->looked_ms = now_ms;
-	memcpy(out->failure, w->failure, sizeof(out->failure));
+	memcpy(report.failure, w->failure, sizeof(report.failure));
 	pthread_mutex_unlock(&w->mutex);
-	out->age_ms = disk_pulse_age_ms(&w->pulse, now_ms);
-	out->busy_ms = disk_pulse_busy_ms(&w->pulse, now_ms);
-	out->free_bytes = atomic_load(&w->free_bytes);
-	out->low_space_bytes = w->low_space_bytes;
-	out->low_space = disk_watch_is_low(w);
-	out->is_deleted = atomic_load(&w->is_deleted);
-	out->full = atomic_load(&w->probe_full) || disk_watch_is_log_full(w);
+	report.age_ms = disk_pulse_age_ms(&w->pulse, now_ms);
+	report.busy_ms = disk_pulse_busy_ms(&w->pulse, now_ms);
+	report.free_bytes = atomic_load(&w->free_bytes);
+	report.low_space_bytes = w->low_space_bytes;
+	report.low_space = disk_watch_is_low(w);
+	report.is_deleted = atomic_load(&w->is_deleted);
+	report.full = atomic_load(&w->probe_full) || disk_watch_is_log_full(w);
+	return report;
 }
 
 void disk_watch_set_log_full(struct disk_watch *w, bool full)

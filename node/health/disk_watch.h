@@ -48,7 +48,7 @@ void disk_watch_free(struct disk_watch *w);
 
 struct disk_pulse *disk_watch_pulse(struct disk_watch *w);
 bool disk_watch_is_low(struct disk_watch *w);                              /* any thread, one atomic load */
-void disk_watch_get_report(struct disk_watch *w, struct disk_report *out); /* any thread; never waits for the disk */
+struct disk_report disk_watch_get_report(struct disk_watch *w);            /* any thread; never waits for the disk */
 /* Whether the log's last attempt to prepare its next file found no room. Any thread. */
 void disk_watch_set_log_full(struct disk_watch *w, bool full);
 bool disk_watch_is_log_full(struct disk_watch *w);

@@ -81,9 +81,8 @@ static void put_http(struct metrics_text *m, struct http_server *server)
 
 static void put_tokens(struct metrics_text *m, struct tokens *t)
 {
-	struct tokens_counters tokens;
+	const struct tokens_counters tokens = tokens_get_counters(t);
 
-	tokens_get_counters(t, &tokens);
 	metrics_one(m, "tokens", "gauge", "Tokens accepted besides the first, expired ones included.", tokens.tokens);
 	metrics_one(m, "tokens_file_failures_total", "counter", "Times that a token file could not be used.",
 		    tokens.failures_total);
@@ -159,10 +158,9 @@ static void put_long_writes(struct metrics_text *m, const struct writer_counters
 static void put_queries(struct metrics_text *m, const struct node_env *env)
 {
 	struct frontend_counters front;
-	struct writer_counters writer;
+	const struct writer_counters writer = roles_get_write_counters(env->roles);
 
 	frontend_get_counters(env->frontend, &front);
-	roles_get_write_counters(env->roles, &writer);
 	metrics_one(m, "reads_inline_total", "counter", "Reads answered on an HTTP worker.", front.reads_inline);
 	metrics_one(m, "reads_slow_total", "counter", "Reads moved to the slow-query threads.", front.reads_slow);
 	metrics_one(m, "writes_total", "counter", "Write requests submitted.", front.writes);
@@ -277,9 +275,8 @@ static void put_timings(struct metrics_text *m, const struct node_env *env)
 
 static void put_archive(struct metrics_text *m, const struct node_env *env)
 {
-	struct archiver_status archive;
+	const struct archiver_status archive = archiver_get_status(env->archiver);
 
-	archiver_get_status(env->archiver, &archive);
 	metrics_one(
 	    m, "log_max_bytes", "gauge",
 	    "Size of the log's files at which old records are no longer kept for replicas, backups and the archive.",
@@ -393,9 +390,8 @@ static void put_supervisor(struct buf *out)
 
 static void put_damage(struct metrics_text *m, const struct node_env *env)
 {
-	struct scrubber_status s;
+	const struct scrubber_status s = scrubber_get_status(env->scrubber);
 
-	scrubber_get_status(env->scrubber, &s);
 	metrics_one(m, "pages_damaged_total", "counter", "Pages and log records that were found damaged.", s.damaged_total);
 	metrics_one(m, "pages_repaired_total", "counter", "Pages and log records that were repaired.", s.repaired_total);
 	if (env->config.store.scrub_interval_ms > 0)
@@ -427,7 +423,6 @@ static void put_sinks(struct metrics_text *m, struct http_request *http)
 static void put_partition(struct metrics_text *m, const struct node_env *env, struct http_request *http)
 {
 	const struct catalog *catalog = frontend_get_catalog(http);
-	struct writer_counters writer;
 	struct lock_counters locks;
 
 	if (catalog == NULL)
@@ -439,8 +434,8 @@ static void put_partition(struct metrics_text *m, const struct node_env *env, st
 	metrics_one(m, "partition_moving", "gauge", "1 while rows move to or from this partition.",
 		    catalog->partitions[catalog->self].is_moving);
 	metrics_one(m, "partition_catalog_version", "gauge", "The version of the group's catalog.", catalog->version);
-	roles_get_write_counters(env->roles, &writer);
-	metrics_one(m, "partition_lock_waiters", "gauge", "Writes that wait for locked keys.", writer.key_waiters);
+	metrics_one(m, "partition_lock_waiters", "gauge", "Writes that wait for locked keys.",
+		    roles_get_write_counters(env->roles).key_waiters);
 	if (!frontend_get_lock_counters(http, &locks))
 		return;
 	metrics_one(m, "partition_locks", "gauge", "Keys that transactions have locked.", locks.locks);

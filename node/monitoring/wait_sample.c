@@ -11,10 +11,9 @@
 void wait_sampler_read(struct wait_sampler *s, const struct node_env *env)
 {
 	struct frontend_counters front;
-	struct writer_counters writer;
+	const struct writer_counters writer = roles_get_write_counters(env->roles);
 
 	frontend_get_counters(env->frontend, &front);
-	roles_get_write_counters(env->roles, &writer);
 	s->latest.waits = front.claims.waits;
 	s->latest.deadlocks = front.claims.deadlocks;
 	s->latest.timeouts = front.claims.timeouts;

@@ -23,7 +23,7 @@ static bool knows_members(struct node_env *env, const struct roles_view *view)
 
 	if (!view->has_hosts || view->role == WIRE_ROLE_MASTER)
 		return true;
-	roles_get_members(env->roles, &members);
+	members = roles_get_members(env->roles);
 	return members.version > 0 && members.awaited == 0;
 }
 
@@ -102,11 +102,10 @@ static enum query_code check_ready(struct node_env *env, const struct roles_view
 bool readiness_is_current(void *arg, char *reason, size_t size)
 {
 	struct node_env *env = arg;
-	struct roles_view view;
+	const struct roles_view view = roles_get_view(env->roles);
 	struct query_error fenced;
 	const char *why;
 
-	roles_get_view(env->roles, &view);
 	if (check_ready(env, &view, false, reason, size) != QUERY_OK)
 		return false;
 	why = fence_check(env->frontend, &fenced) != QUERY_OK ? fenced.message : why_not_caught_up(&view);
@@ -119,11 +118,10 @@ void readiness_on_ready(void *arg, struct http_request *req)
 {
 	struct node_env *env = arg;
 	struct buf body = {0};
-	struct roles_view view;
+	const struct roles_view view = roles_get_view(env->roles);
 	char reason[1024];
 	enum query_code code;
 
-	roles_get_view(env->roles, &view);
 	code = check_ready(env, &view, rqlite_has_option(http_request_options(req), "settled"), reason, sizeof(reason));
 	if (code == QUERY_OK && frontend_is_removed(req, reason, sizeof(reason)))
 		code = QUERY_NO_MASTER;
@@ -144,10 +142,9 @@ void readiness_on_master(void *arg, struct http_request *req)
 {
 	struct node_env *env = arg;
 	struct buf body = {0};
-	struct roles_view view;
+	const struct roles_view view = roles_get_view(env->roles);
 	char why[WIRE_REASON_MAX];
 
-	roles_get_view(env->roles, &view);
 	if (view.role != WIRE_ROLE_MASTER) {
 		http_reply_errorf(req, QUERY_NO_MASTER, "this node is a replica");
 	} else if (!view.ready || roles_is_cut_off(env->roles)) {

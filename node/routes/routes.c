@@ -78,7 +78,7 @@ static void start_backup(struct node_env *env, struct http_request *req, bool is
 	struct roles_view view;
 
 	roles_get_status(env->roles, &status);
-	roles_get_view(env->roles, &view);
+	view = roles_get_view(env->roles);
 	if (status.state == WIRE_STATE_DIVERGED || status.state == WIRE_STATE_FAILED)
 		query_error_set(&error, QUERY_NO_MASTER, "this node's database cannot be relied on: %.300s",
 				status.reason);

@@ -53,10 +53,9 @@ void describe_put_own_addresses(struct buf *out, struct frontend *f, const char 
 	const struct cluster_config *config = f->options.config;
 	const char *host = config->name[0] != '\0' ? config->name : config->bind;
 	char address[CONFIG_ADDRESS_MAX], source[INET6_ADDRSTRLEN];
-	struct members members;
+	const struct members members = f->options.role.get_members(f->options.role.roles);
 	uint32_t firsts;
 
-	f->options.role.get_members(f->options.role.roles, &members);
 	firsts = members_name_hosts(&members) ? members_first_on_hosts(&members, UINT32_MAX) : 0;
 	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++) {
 		if ((firsts >> seat & 1) == 0)

@@ -196,7 +196,7 @@ static void an_idle_node_tries_its_disk(void)
 	for (i = 0; i < 10000 && (stat(path, &st) != 0 || st.st_size == 0); i++)
 		usleep(1000);
 	CU_ASSERT_EQUAL(st.st_size, 512);
-	disk_watch_get_report(w, &report);
+	report = disk_watch_get_report(w);
 	CU_ASSERT_STRING_EQUAL(report.failure, "");
 	CU_ASSERT_FALSE(report.low_space);
 	CU_ASSERT_NOT_EQUAL(report.free_bytes, UINT64_MAX);
@@ -224,13 +224,13 @@ static void a_probe_that_fails_is_told(void)
 	}
 	for (i = 0; i < 10000 && report.failure[0] == '\0'; i++) {
 		usleep(1000);
-		disk_watch_get_report(w, &report);
+		report = disk_watch_get_report(w);
 	}
 	CU_ASSERT_PTR_NOT_NULL(strstr(report.failure, "probe"));
 	CU_ASSERT_EQUAL(rmdir(path), 0);
 	for (i = 0; i < 10000 && report.failure[0] != '\0'; i++) {
 		usleep(1000);
-		disk_watch_get_report(w, &report);
+		report = disk_watch_get_report(w);
 	}
 	CU_ASSERT_STRING_EQUAL(report.failure, ""); /* the next one succeeded */
 	end_watch(w, dir);
@@ -243,7 +243,7 @@ static void less_than_the_mark_is_low(void)
 	struct disk_watch *w = start_watch(dir, UINT64_MAX / 2); /* more than any disk has */
 
 	CU_ASSERT_TRUE(disk_watch_is_low(w));
-	disk_watch_get_report(w, &report);
+	report = disk_watch_get_report(w);
 	CU_ASSERT_TRUE(report.low_space);
 	disk_watch_say_low(&report, text, sizeof(text));
 	CU_ASSERT_PTR_NOT_NULL(strstr(text, "no space left"));
