@@ -12,7 +12,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include <xxhash.h>
 
 #include "common/base/clock.h"
@@ -38,17 +37,13 @@ enum db_err auth_create(struct auth **out, const uint8_t cluster_id[16], struct 
 {
 	struct auth *a = calloc(1, sizeof(*a));
 
-	*out = NULL;
+	*out = a;
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	if (getentropy(a->secret, sizeof(a->secret)) != 0) {
-		free(a);
-		return errmsg_set(em, DB_IO, "cannot get random bytes");
-	}
+	arc4random_buf(a->secret, sizeof(a->secret));
 	memcpy(a->cluster_id, cluster_id, sizeof(a->cluster_id));
 	atomic_init(&a->generation, 1);
 	pthread_mutex_init(&a->mutex, NULL);
-	*out = a;
 	return DB_OK;
 }
 
@@ -70,8 +65,7 @@ enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em)
 	uint8_t salt[TOKEN_SALT_SIZE], hash[TOKEN_HASH_SIZE], secret[TOKEN_HASH_SIZE];
 	uint64_t proof[TOKEN_HASH_SIZE / sizeof(uint64_t)];
 
-	if (getentropy(salt, sizeof(salt)) != 0)
-		return errmsg_set(em, DB_IO, "cannot get random bytes");
+	arc4random_buf(salt, sizeof(salt));
 	if (token_hash(hash, salt, a->cluster_id, token, strlen(token)) != DB_OK ||
 	    token_hash(secret, secret_salt, a->cluster_id, token, strlen(token)) != DB_OK ||
 	    token_hash((uint8_t *)proof, proof_salt, a->cluster_id, token, strlen(token)) != DB_OK)

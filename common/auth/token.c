@@ -1,9 +1,8 @@
 /* token.c - see token.h. */
 #include "common/auth/token.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -48,20 +47,14 @@ enum db_err token_load(char **token, const char *path, struct errmsg *em)
 	return err;
 }
 
-enum db_err token_random(char token[TOKEN_RANDOM_LEN + 1], struct errmsg *em)
+void token_random(char token[TOKEN_RANDOM_LEN + 1])
 {
 	static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 	size_t len = strlen(strcpy(token, TOKEN_PREFIX));
-	uint8_t byte;
 
-	while (len < TOKEN_RANDOM_LEN) {
-		if (getentropy(&byte, 1) != 0)
-			return errmsg_errno(em, errno, "cannot get random bytes");
-		if (byte % 64u < strlen(digits))
-			token[len++] = digits[byte % 64u];
-	}
+	while (len < TOKEN_RANDOM_LEN)
+		token[len++] = digits[arc4random_uniform(sizeof(digits) - 1)];
 	token[len] = '\0';
-	return DB_OK;
 }
 
 bool token_has_random_form(const char *token, size_t len)
@@ -71,12 +64,13 @@ bool token_has_random_form(const char *token, size_t len)
 
 enum db_err token_create(const char *path, const char *preset, struct errmsg *em)
 {
-	char drawn[TOKEN_RANDOM_LEN + 1] = "";
+	char drawn[TOKEN_RANDOM_LEN + 1];
 	enum db_err err;
 
 	if (access(path, F_OK) == 0)
 		return DB_OK;
-	err = preset == NULL ? token_random(drawn, em) : check_token(preset, strlen(preset), "GRIZZLY_TOKEN", em);
+	token_random(drawn);
+	err = preset == NULL ? DB_OK : check_token(preset, strlen(preset), "GRIZZLY_TOKEN", em);
 	if (err == DB_OK)
 		err = textfile_printf(path, &(struct textfile_options){.exclusive = true}, em, "%s\n",
 				      preset == NULL ? drawn : preset);

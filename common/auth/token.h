@@ -14,7 +14,7 @@
 #define TOKEN_PREFIX     "gz_"
 #define TOKEN_RANDOM_LEN 46
 
-enum db_err token_random(char token[TOKEN_RANDOM_LEN + 1], struct errmsg *em);
+void token_random(char token[TOKEN_RANDOM_LEN + 1]);
 bool token_has_random_form(const char *token, size_t len);
 
 /* Reads a token file: one line, 16..256 printable characters without spaces; the environment is not looked at. The

@@ -1,11 +1,9 @@
 /* token_seal.c - see token_seal.h. Encrypts and decrypts in place. */
 #include "common/auth/token_seal.h"
 
-#include <errno.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/hex.h"
 
@@ -53,8 +51,7 @@ enum db_err token_seal(struct buf *out, const struct token_set *set, const struc
 	struct buf bytes = {0};
 	bool ok;
 
-	if (getentropy(head, NONCE_SIZE) != 0)
-		return errmsg_errno(em, errno, "cannot get random bytes");
+	arc4random_buf(head, NONCE_SIZE);
 	buf_put(&bytes, head, sizeof(head));
 	put_set(&bytes, set, key->cluster_id);
 	ok = !bytes.failed && run_cipher(bytes.data, bytes.len, key, ENCRYPT);

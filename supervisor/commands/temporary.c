@@ -88,8 +88,7 @@ static enum db_err prepare(struct temporary *t, struct errmsg *em)
 	err = temporary_settings_split(&t->source->config, t->cluster_settings.text, t->source_settings.text, em);
 	if (err == DB_OK) /* before the restore, which writes the address into a catalog of partitioned tables */
 		err = scratch_cluster_reserve_ports(&t->cluster, em);
-	if (err == DB_OK)
-		err = token_random(t->token, em);
+	token_random(t->token);
 	snprintf(t->url, sizeof(t->url), SCHEME SCRATCH_HOST ":%u", t->cluster.port);
 	return err == DB_OK ? set_variables(t, em) : err;
 }
