@@ -15,24 +15,22 @@
 	"SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB '_grizzly_*' AND "                 \
 	"name NOT GLOB 'sqlite_*'"
 
-/* Prepares the last statement whose tables exist. Each needs more tables than the one before, so a commit that creates
- * them in between does no harm. The list ends with NULL, and *stmt is NULL at first. */
-static int prepare_last(sqlite3 *db, const char *const *sqls, sqlite3_stmt **stmt)
+/* Opens the last statement whose tables exist. The second needs more tables than the first, so a commit that creates
+ * them in between does no harm. */
+static struct sql_cursor open_last(sqlite3 *db, const char *first, const char *second)
 {
-	struct sql_cursor next = {0};
+	struct sql_cursor q = sql_open(db, "%s", first);
+	struct sql_cursor next = q.rc == SQLITE_OK ? sql_open(db, "%s", second) : q;
 
-	for (; *sqls != NULL && (next = sql_open(db, "%s", *sqls)).rc == SQLITE_OK; sqls++) {
-		sqlite3_finalize(*stmt);
-		*stmt = next.stmt;
-	}
-	return next.rc == SQLITE_ERROR && *stmt != NULL ? SQLITE_OK : next.rc;
+	if (next.rc == SQLITE_ERROR)
+		return q;
+	sql_close(&q);
+	return next;
 }
 
-int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt)
+struct sql_cursor sink_table_select_topics(sqlite3 *db)
 {
-	static const char *const sqls[] = {TABLES, TABLES " UNION SELECT name FROM main._grizzly_sink_topics", NULL};
-
-	return prepare_last(db, sqls, stmt);
+	return open_last(db, TABLES, TABLES " UNION SELECT name FROM main._grizzly_sink_topics");
 }
 
 static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct json *listed)
@@ -67,14 +65,12 @@ static void add_waiting_row(struct json *rows, const char *name, const struct qu
 
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)
 {
-	static const char *const sqls[] = {SELECT_ROWS("NULL"), SELECT_ROWS(FILTER), NULL};
 	struct feed_reader reader = {.db = db};
 	struct query_error feed = {0};
 	struct feed_row newest = {0};
 	struct json *rows = json_new_array();
 	struct buf text = {0};
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q;
 
 	if (listed != NULL) { /* Without the feed's tables, no lag is shown. */
 		feed_reader_first(&reader, &(uint64_t){0}, &feed);
@@ -89,19 +85,19 @@ struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errm
 				add_waiting_row(rows, json_get_string(entry, "name"), &feed);
 		return rows;
 	}
-	rc = prepare_last(db, sqls, &stmt);
-	if (rc == SQLITE_OK && newest.count > 0)
-		rc = sqlite3_bind_int64(stmt, 1, (int64_t)feed_row_end(&newest).seq);
-	while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		add_stored_row(rows, stmt, listed);
-	sqlite3_finalize(stmt);
+	q = open_last(db, SELECT_ROWS("NULL"), SELECT_ROWS(FILTER));
+	if (newest.count > 0)
+		sql_bind_int(&q, (int64_t)feed_row_end(&newest).seq);
+	while (sql_next(&q))
+		add_stored_row(rows, q.stmt, listed);
+	sql_close(&q);
 	for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
 		if (sink_table_find(rows, json_get_string(entry, "name")) == NULL)
 			add_waiting_row(rows, json_get_string(entry, "name"), &feed);
 	json_write(&text, rows); /* only this reveals a failed allocation */
-	if (text.failed || (rc != SQLITE_DONE && rc != SQLITE_ERROR)) {
+	if (text.failed || (q.rc != SQLITE_OK && q.rc != SQLITE_ERROR)) {
 		errmsg_set(em, DB_IO, "cannot read _grizzly_sinks: %s",
-			   sqlite3_errstr(text.failed ? SQLITE_NOMEM : rc));
+			   sqlite3_errstr(text.failed ? SQLITE_NOMEM : q.rc));
 		json_free(rows);
 		rows = NULL;
 	}

@@ -34,8 +34,8 @@
  * partition 1 has sinks. */
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em);
 const struct json *sink_table_find(const struct json *rows, const char *name);
-/* Prepares a SELECT of the present and former tables that may have a topic. Returns an SQLite result code. */
-int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt);
+/* Opens a cursor (common/sql/cursor.h) on the present and former tables that may have a topic. */
+struct sql_cursor sink_table_select_topics(sqlite3 *db);
 
 /* These append SQL statements. */
 

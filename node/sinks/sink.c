@@ -102,17 +102,16 @@ static bool confirms_late(const struct sink *s)
 /* Topics outlive a snapshot, and also their tables. */
 static int put_truncates(struct sink_snapshot *s)
 {
-	sqlite3_stmt *names = NULL;
+	struct sql_cursor names = sink_table_select_topics(s->db);
 	struct query_value name;
-	int rc = sink_table_select_topics(s->db, &names);
 
-	while (rc == SQLITE_OK && sqlite3_step(names) == SQLITE_ROW) {
-		if (!query_value_from_sqlite(&name, sqlite3_column_value(names, 0)))
-			rc = SQLITE_NOMEM;
+	while (sql_next(&names)) {
+		if (!query_value_from_sqlite(&name, sqlite3_column_value(names.stmt, 0)))
+			sql_check(&names, SQLITE_NOMEM);
 		else if (name.type == QUERY_TEXT && feed_lines_selects(&s->after, &name))
 			feed_lines_put_truncate(&s->after, &s->text, &name, store_snapshot_lsn(s->db));
 	}
-	return sqlite3_finalize(names) != SQLITE_OK ? sqlite3_errcode(s->db) : s->text.failed ? SQLITE_NOMEM : rc;
+	return sql_close(&names) == SQLITE_OK && s->text.failed ? SQLITE_NOMEM : names.rc;
 }
 
 /* Copies the filter and the format from options. Call end_snapshot() after any error. */
