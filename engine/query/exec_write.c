@@ -92,12 +92,7 @@ enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct q
 /* Undoes the request. Returns false when that took the whole transaction, or SQLite had taken it already. */
 static bool undo(struct query_conn *c)
 {
-	if (!conn_in_transaction(c))
-		return false;
-	if (conn_control(c, CONN_ROLLBACK_TO) == SQLITE_OK && conn_control(c, CONN_RELEASE) == SQLITE_OK)
-		return true;
-	conn_rollback(c);
-	return false;
+	return conn_in_transaction(c) && query_savepoint_close(c, false, &(struct query_error){0}) == QUERY_OK;
 }
 
 static enum query_outcome run_with_remote_rows(struct run *r, struct remote_reads *remote)
