@@ -1,6 +1,8 @@
 /* table_walk.c - see table_walk.h. */
 #include "common/sql/table_walk.h"
 
+#include <sqlite3.h>
+
 static void add_cte(struct table_walk *w)
 {
 	struct sql_cte cte = {.depth = (unsigned)w->outer.len};
@@ -155,10 +157,23 @@ bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name
 	return false;
 }
 
+bool table_walk_next_name(struct table_walk *w, unsigned uses, const char **name)
+{
+	struct sql_token token;
+
+	sqlite3_free(w->name);
+	*name = w->name = NULL;
+	if (table_walk_next(w, uses, &token) && (*name = w->name = sql_token_name(&token)) == NULL)
+		w->outer.failed = true;
+	return *name != NULL;
+}
+
 bool table_walk_end(struct table_walk *w)
 {
 	const bool is_reliable = !w->outer.failed;
 
 	buf_fini(&w->outer);
+	sqlite3_free(w->name);
+	w->name = NULL;
 	return is_reliable;
 }

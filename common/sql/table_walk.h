@@ -39,6 +39,7 @@ struct table_walk {
 	enum sql_clause clause;
 	bool in_trigger_head; /* between CREATE TRIGGER and ON */
 	struct buf outer;     /* the clause outside each open parenthesis, so its length is the depth */
+	char *name;           /* what table_walk_next_name() has found */
 	bool has_target;      /* the statement has named the table that it writes */
 	size_t leading_ctes;  /* those before the target, which all clauses see */
 	size_t cte_count;
@@ -54,6 +55,8 @@ enum table_use table_walk_to(struct table_walk *w, const struct sql_token *t);
 const struct sql_cte *table_walk_cte(const struct table_walk *w);
 /* Moves to the next local table that has one of the uses. *name lacks the schema. False: the text has ended. */
 bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name);
+/* The same without quotes, valid until the next call. Also false if memory is short, which table_walk_end() tells. */
+bool table_walk_next_name(struct table_walk *w, unsigned uses, const char **name);
 /* Frees the walk's memory. False: it has lacked some, so its results are not reliable. */
 bool table_walk_end(struct table_walk *w);
 

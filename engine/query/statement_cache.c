@@ -440,15 +440,12 @@ int statement_cache_pin_schema(struct statement_cache *c)
 static bool may_read_view(sqlite3 *db, const char *sql)
 {
 	struct table_walk tables = {.lexer = {sql, sql + strlen(sql)}};
-	struct sql_token token;
 	bool found = false;
 
-	while (!found && table_walk_next(&tables, USE_READ, &token)) {
+	for (const char *name; !found && table_walk_next_name(&tables, USE_READ, &name);) {
 		struct sql_lexer ahead = tables.lexer;
-		char *name = sql_token_name(&token);
 
-		found = name == NULL || (!sql_take_mark(&ahead, '(') && !sql_table_exists(db, "main", name));
-		sqlite3_free(name);
+		found = !sql_take_mark(&ahead, '(') && !sql_table_exists(db, "main", name);
 	}
 	return !table_walk_end(&tables) || found;
 }

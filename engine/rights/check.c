@@ -167,12 +167,8 @@ static bool can_read_sources(struct rights_check *c, const char *name, unsigned 
 	if ((w = calloc(1, sizeof(*w))) == NULL)
 		return false;
 	w->lexer = (struct sql_lexer){view, view + strlen(view)};
-	for (struct sql_token t; can && table_walk_next(w, USE_READ, &t);) {
-		char *source = sql_token_name(&t);
-
-		can = source != NULL && ++*count <= VIEW_SOURCES_MAX && can_read_sources(c, source, count);
-		sqlite3_free(source);
-	}
+	for (const char *source; can && table_walk_next_name(w, USE_READ, &source);)
+		can = ++*count <= VIEW_SOURCES_MAX && can_read_sources(c, source, count);
 	can &= table_walk_end(w);
 	free(w);
 	return can;

@@ -18,15 +18,10 @@ enum check checks_of_function(const char *name)
 bool checks_are_read(const struct query_statement *s)
 {
 	struct table_walk walk = {.lexer = {s->sql, s->sql + s->sql_len}};
-	struct sql_token token;
 	bool found = false;
 
-	while (!found && table_walk_next(&walk, USE_READ, &token)) {
-		char *name = sql_token_name(&token);
-
-		found = name == NULL || checks_of_function(name) != CHECK_NONE;
-		sqlite3_free(name);
-	}
+	for (const char *name; !found && table_walk_next_name(&walk, USE_READ, &name);)
+		found = checks_of_function(name) != CHECK_NONE;
 	return !table_walk_end(&walk) || found;
 }
 

@@ -63,16 +63,10 @@ bool wide_scans_may_call(const struct extensions *extensions, struct sql_lexer t
 static bool may_read_view(sqlite3 *db, struct sql_lexer text)
 {
 	struct table_walk names = {.lexer = text};
-	struct sql_token token;
 	bool found = false;
 
-	while (!found && table_walk_next(&names, USE_READ | USE_WRITE, &token)) {
-		char *name = sql_token_name(&token);
-
-		found =
-		    name == NULL || !(sql_table_exists(db, NULL, name) || sql_token_is_named(&token, "grizzly_rows"));
-		sqlite3_free(name);
-	}
+	for (const char *name; !found && table_walk_next_name(&names, USE_READ | USE_WRITE, &name);)
+		found = !sql_table_exists(db, NULL, name) && strcasecmp(name, "grizzly_rows") != 0;
 	return !table_walk_end(&names) || found;
 }
 

@@ -43,16 +43,10 @@ static bool reads_only_others(const struct rewrite *r)
 {
 	const struct sql_outline *f = &r->form;
 	struct table_walk names = {.lexer = {clause_is_empty(f->with) ? f->head.p : f->with.p, f->source.end}};
-	struct sql_token token;
 	bool holds = true;
 
-	while (holds && table_walk_next(&names, USE_READ, &token)) {
-		char *name = sql_token_name(&token);
-
-		holds =
-		    name != NULL && sqlite3_stricmp(name, r->name) != 0 && sql_table_exists(r->conn->db, "main", name);
-		sqlite3_free(name);
-	}
+	for (const char *name; holds && table_walk_next_name(&names, USE_READ, &name);)
+		holds = sqlite3_stricmp(name, r->name) != 0 && sql_table_exists(r->conn->db, "main", name);
 	return table_walk_end(&names) && holds;
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/sql/literal.h"
 #include "common/sql/splitter.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
@@ -61,16 +62,12 @@ static void mention_sources(struct rewrite *r)
 {
 	const struct query_statement *s = &r->plan->statement;
 	struct table_walk names = {.lexer = {s->sql, s->sql + s->sql_len}};
-	struct sql_token token;
 
-	while (table_walk_next(&names, USE_READ, &token)) {
-		char *name = sql_token_name(&token);
-
-		names.outer.failed |= name == NULL;
-		if (name != NULL && sql_table_exists(r->conn->db, "main", name))
-			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
-				   (int)(token.end - token.start), token.start);
-		sqlite3_free(name);
+	for (const char *name; table_walk_next_name(&names, USE_READ, &name);) {
+		if (sql_table_exists(r->conn->db, "main", name)) {
+			sql_put_name(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.", name);
+			buf_puts(&r->write.sql, ")");
+		}
 	}
 	r->write.sql.failed |= !table_walk_end(&names);
 }

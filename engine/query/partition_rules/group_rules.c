@@ -67,13 +67,11 @@ static void add_view_triggers(struct uses *u, const char *view, const struct sql
 	conn_close_cursor(u->c, &q, u->error);
 }
 
-static void add_name(struct uses *u, const struct sql_token *token, const struct table_walk *walk)
+static void add_name(struct uses *u, const char *name, const struct table_walk *walk)
 {
 	const bool writes = walk->use == USE_WRITE;
-	char *name = sql_token_name(token);
 
-	u->views.failed |= name == NULL;
-	if (name == NULL || sql_name_is_internal(name)) {
+	if (sql_name_is_internal(name)) {
 		/* Every partition has it. */
 	} else if (!sql_table_exists(u->c->db, "main", name)) {
 		add_view(u, name);
@@ -86,16 +84,14 @@ static void add_name(struct uses *u, const struct sql_token *token, const struct
 		if (writes)
 			sqlite3_snprintf(TABLE_KINDS_NAME_MAX, u->out->written[kind], "%s", name);
 	}
-	sqlite3_free(name);
 }
 
 static void add_tables(struct uses *u, const char *sql, unsigned uses)
 {
 	struct table_walk names = {.lexer = {sql, sql + strlen(sql)}};
-	struct sql_token name;
 
-	while (u->error->code == QUERY_OK && table_walk_next(&names, uses, &name))
-		add_name(u, &name, &names);
+	for (const char *name; u->error->code == QUERY_OK && table_walk_next_name(&names, uses, &name);)
+		add_name(u, name, &names);
 	u->views.failed |= !table_walk_end(&names);
 }
 
