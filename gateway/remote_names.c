@@ -21,7 +21,7 @@ static enum query_code scan(struct front_request *req, struct query_error *error
 
 	federated_request_free(req->federated);
 	parsed_size_begin();
-	code = federated_request_scan_with(&req->federated, req->query, allows_quoted(req) ? &names : NULL, error);
+	code = federated_request_scan(&req->federated, req->query, allows_quoted(req) ? &names : NULL, error);
 	return parsed_size_end(req->http, false, code, error);
 }
 

@@ -45,13 +45,7 @@ static struct local_names *declare_names(struct local_names *names, const struct
 }
 
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
-				       struct query_error *error)
-{
-	return federated_request_scan_with(out, request, NULL, error);
-}
-
-enum query_code federated_request_scan_with(struct federated_request **out, struct query_request *request,
-					    struct local_names *names, struct query_error *error)
+				       struct local_names *names, struct query_error *error)
 {
 	struct federated_request *fr = calloc(1, sizeof(*fr) + request->statement_count * sizeof(fr->texts[0]));
 	enum query_code code = QUERY_OK;

@@ -25,12 +25,10 @@ enum federated_plan {
 	FEDERATED_FILL_HERE,  /* changes tables of this node by what it reads of others */
 };
 
-/* Looks through all texts of request. QUERY_OK with *out NULL: no reference anywhere. *out borrows request. */
+/* Looks through all texts of request. QUERY_OK with *out NULL: no reference anywhere. *out borrows request.
+ * With `names`, quoted names count too, unless it or the request itself makes them local. */
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
-				       struct query_error *error);
-/* The same, and quoted names count unless `names` or the request itself make them local. */
-enum query_code federated_request_scan_with(struct federated_request **out, struct query_request *request,
-					    struct local_names *names, struct query_error *error);
+				       struct local_names *names, struct query_error *error);
 /* Whether a reference has the quoted spelling. */
 bool federated_request_has_quoted(const struct federated_request *fr);
 /* QUERY_OK, or SQL_ERROR: it is something that no plan is for. */

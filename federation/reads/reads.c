@@ -98,7 +98,7 @@ struct remote_reads *remote_reads_of_statement(const struct federation *f, const
 	struct federated_request *fr = NULL;
 	struct remote_reads *reads = NULL;
 	enum query_code code =
-	    copy != NULL ? federated_request_scan_with(&fr, copy, &names, error) : query_error_set_memory(error);
+	    copy != NULL ? federated_request_scan(&fr, copy, &names, error) : query_error_set_memory(error);
 
 	if (code == QUERY_OK && fr == NULL)
 		query_error_set(error, QUERY_SQL_ERROR, "this statement cannot use tables of other clusters");

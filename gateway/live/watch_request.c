@@ -78,7 +78,7 @@ static enum query_code check_query(struct query_request *query, struct query_err
 	const char *refused = NULL;
 
 	if (admin_sql_parse(query, &admin, error) != QUERY_OK ||
-	    (federated_request_possible(query) && federated_request_scan(&federated, query, error) != QUERY_OK))
+	    (federated_request_possible(query) && federated_request_scan(&federated, query, NULL, error) != QUERY_OK))
 		return error->code;
 	if (admin.kind != ADMIN_NONE)
 		refused = "be an administrative statement";

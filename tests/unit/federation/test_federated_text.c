@@ -457,7 +457,7 @@ static void test_requests_are_looked_through(void)
 	struct query_request *r;
 
 	CU_ASSERT_EQUAL_FATAL(query_request_parse(&r, body, strlen(body), &limits, &error), QUERY_OK);
-	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, &error), QUERY_OK);
+	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, NULL, &error), QUERY_OK);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(fr);
 	CU_ASSERT_PTR_NULL(fr->texts[0]);
 	CU_ASSERT_PTR_NULL(fr->texts[1]);
@@ -465,12 +465,12 @@ static void test_requests_are_looked_through(void)
 	federated_request_free(fr);
 	query_request_free(r);
 	CU_ASSERT_EQUAL_FATAL(query_request_parse(&r, bad, strlen(bad), &limits, &error), QUERY_OK);
-	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, &error), QUERY_SQL_ERROR);
+	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, NULL, &error), QUERY_SQL_ERROR);
 	CU_ASSERT_EQUAL(error.statement, 1);
 	CU_ASSERT_PTR_NULL(fr);
 	query_request_free(r);
 	CU_ASSERT_EQUAL_FATAL(query_request_parse(&r, plain, strlen(plain), &limits, &error), QUERY_OK);
-	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, &error), QUERY_OK);
+	CU_ASSERT_EQUAL(federated_request_scan(&fr, r, NULL, &error), QUERY_OK);
 	CU_ASSERT_PTR_NULL(fr);
 	query_request_free(r);
 }

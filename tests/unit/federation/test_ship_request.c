@@ -15,7 +15,7 @@ static void assert_ships(const char *body, const char *expected)
 	struct buf out = {0};
 
 	CU_ASSERT_EQUAL_FATAL(query_request_parse(&r, body, strlen(body), &limits, &error), QUERY_OK);
-	CU_ASSERT_EQUAL_FATAL(federated_request_scan(&fr, r, &error), QUERY_OK);
+	CU_ASSERT_EQUAL_FATAL(federated_request_scan(&fr, r, NULL, &error), QUERY_OK);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(fr);
 	ship_request_put(&out, fr, r->format, r->integer_texts, 1234);
 	CU_ASSERT_EQUAL(query_request_parse(&again, out.data, out.len, &limits, &error), QUERY_OK);
