@@ -13,6 +13,21 @@ static inline int vtab_connect(sqlite3 *db, const char *create, size_t size, sql
 	return rc == SQLITE_OK && (*out = calloc(1, size)) == NULL ? SQLITE_NOMEM : rc;
 }
 
+/* A table whose content does not matter, because its module exists for the calls that it gets. */
+struct vtab_dummy {
+	sqlite3_vtab base;
+	void *aux; /* of sqlite3_create_module() */
+};
+
+static inline int vtab_connect_dummy(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
+{
+	const int rc = vtab_connect(db, "CREATE TABLE x(a)", sizeof(struct vtab_dummy), out);
+
+	if (rc == SQLITE_OK)
+		((struct vtab_dummy *)*out)->aux = aux;
+	return rc;
+}
+
 static inline int vtab_disconnect(sqlite3_vtab *table)
 {
 	free(table);

@@ -15,24 +15,10 @@
 
 /* ---- a table in every database that stores nothing, but gives DELETE rows to count */
 
-struct nothing_table {
-	sqlite3_vtab base;
-	const struct counters *counters;
-};
-
 struct nothing_cursor {
 	sqlite3_vtab_cursor base;
 	int64_t rows_left;
 };
-
-static int nothing_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
-{
-	const int rc = vtab_connect(db, "CREATE TABLE x(a)", sizeof(struct nothing_table), out);
-
-	if (rc == SQLITE_OK)
-		((struct nothing_table *)*out)->counters = aux;
-	return rc;
-}
 
 static int nothing_best_index(sqlite3_vtab *, sqlite3_index_info *info)
 {
@@ -53,7 +39,9 @@ static int nothing_close(sqlite3_vtab_cursor *cursor)
 
 static int nothing_filter(sqlite3_vtab_cursor *cursor, int, const char *, int, sqlite3_value **)
 {
-	((struct nothing_cursor *)cursor)->rows_left = ((struct nothing_table *)cursor->pVtab)->counters->virtual_rows;
+	const struct counters *counters = ((struct vtab_dummy *)cursor->pVtab)->aux;
+
+	((struct nothing_cursor *)cursor)->rows_left = counters->virtual_rows;
 	return SQLITE_OK;
 }
 
@@ -86,7 +74,7 @@ static int nothing_update(sqlite3_vtab *, int, sqlite3_value **, sqlite3_int64 *
 
 static const sqlite3_module nothing = {
     .iVersion = 1,
-    .xConnect = nothing_connect,
+    .xConnect = vtab_connect_dummy,
     .xBestIndex = nothing_best_index,
     .xDisconnect = vtab_disconnect,
     .xOpen = nothing_open,

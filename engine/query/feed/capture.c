@@ -65,23 +65,11 @@ bool capture_begin_event(struct capture *cp, const struct buf *description)
  * It has no rows. A batch writes to it once, and SQLite then reports every savepoint and rollback to it, even those of
  * single statements. */
 
-struct capture_table {
-	sqlite3_vtab base;
-	struct query_conn *c;
-};
-
 static struct capture *capture_of(sqlite3_vtab *table)
 {
-	return ((struct capture_table *)table)->c->capture;
-}
+	const struct query_conn *c = ((struct vtab_dummy *)table)->aux;
 
-static int on_connect(sqlite3 *db, void *c, int, const char *const *, sqlite3_vtab **out, char **)
-{
-	const int rc = vtab_connect(db, "CREATE TABLE x(a)", sizeof(struct capture_table), out);
-
-	if (rc == SQLITE_OK)
-		((struct capture_table *)*out)->c = c;
-	return rc;
+	return c->capture;
 }
 
 /* Refuses reads with the error that every other connection gives. */
@@ -155,7 +143,7 @@ static int on_end(sqlite3_vtab *table)
 
 static const sqlite3_module module = {
     .iVersion = 2,
-    .xConnect = on_connect,
+    .xConnect = vtab_connect_dummy,
     .xBestIndex = on_best_index,
     .xDisconnect = vtab_disconnect,
     .xUpdate = on_update,
