@@ -1,6 +1,8 @@
 /* call_walk.c - see call_walk.h. */
 #include "common/sql/call_walk.h"
 
+#include "common/sql/outline.h"
+
 #define BEFORE_EXPRESSION                                                                                              \
 	"SELECT DISTINCT ALL FROM ON WHERE BY HAVING LIMIT OFFSET RETURNING CASE WHEN THEN ELSE AND OR NOT IS "        \
 	"BETWEEN LIKE GLOB REGEXP MATCH ESCAPE ROWS RANGE GROUPS"
@@ -19,21 +21,6 @@ static bool may_begin_expression(const struct call_walk *calls, const struct sql
 	return sql_token_is_any(before, BEFORE_EXPRESSION) && !(calls->names_table && sql_token_is_word(before, "ON"));
 }
 
-/* Whether l is at the columns of a common table expression. It stops at a nested parenthesis, so time stays linear. */
-static bool lists_columns(struct sql_lexer l)
-{
-	struct sql_token t = sql_token_take(&l);
-
-	do
-		t = sql_token_take(&l);
-	while (sql_token_is_name(&t) || sql_token_is_mark(&t, ','));
-	if (!sql_token_is_mark(&t, ')') || !sql_take_keyword(&l, "AS"))
-		return false;
-	sql_take_keyword(&l, "NOT");
-	sql_take_keyword(&l, "MATERIALIZED");
-	return sql_take_mark(&l, '(');
-}
-
 bool call_walk_next(struct call_walk *calls, struct sql_token *name)
 {
 	while (sql_token_next(&calls->rest, name)) {
@@ -42,7 +29,7 @@ bool call_walk_next(struct call_walk *calls, struct sql_token *name)
 
 		calls->before = *name;
 		if (sql_token_is_name(name) && sql_take_mark(&after, '(') && may_begin_expression(calls, &before) &&
-		    !lists_columns(calls->rest))
+		    !sql_begins_definition((struct sql_lexer){name->start, after.end}, &(struct sql_token){0}))
 			return true;
 	}
 	return false;

@@ -16,9 +16,12 @@ bool sql_begins_definition(struct sql_lexer l, struct sql_token *name)
 	if (!sql_token_is_name(name) || sql_token_is_word(name, "AS"))
 		return false;
 	if (sql_take_mark(&l, '(')) { /* sql_take_parentheses() would read nested text again for each level */
-		do
-			sql_token_take(&l);
-		while (sql_take_mark(&l, ','));
+		do {
+			const struct sql_token column = sql_token_take(&l);
+
+			if (!sql_token_is_name(&column))
+				return false;
+		} while (sql_take_mark(&l, ','));
 		if (!sql_take_mark(&l, ')'))
 			return false;
 	}

@@ -22,6 +22,7 @@ UNIT_TEST(calls_are_found_wherever_an_expression_stands)
 {
 	UNIT_EQ(count_calls("CREATE TABLE t(a DEFAULT (UUIDV4 /**/ ()), b AS (\"md5\"(reverse(a))), CHECK (1<cot(a)))"),
 		4);
+	UNIT_EQ(count_calls("CREATE TABLE t(a, b CHECK (rand()) AS (a))"), 1);
 	UNIT_EQ(count_calls("CREATE UNIQUE INDEX i ON repeat(sha1(a)) WHERE bitxor(a, 1) AND NOT [cot](a)"), 3);
 	UNIT_EQ(count_calls("CREATE VIEW v AS SELECT md5(a) AS b, md5(a) FROM t JOIN u ON md5(a) ORDER BY rand()"), 4);
 	UNIT_EQ(count_calls("CREATE TRIGGER g DELETE ON t WHEN cot(1) BEGIN UPDATE t SET a = rand(); END"), 2);
