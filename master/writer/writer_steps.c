@@ -38,9 +38,10 @@ static const struct partition_claim *claim_of(const struct write_job *job)
 	return job->step != NULL ? &job->step->claim : job->request->claim != NULL ? job->request->claim : &all;
 }
 
-static bool until_prepared(void *found, const struct lock_holder *holder)
+static bool take_prepared(void *found, const struct lock_holder *holder)
 {
-	*(bool *)found = holder->prepared != 0;
+	if (holder->prepared != 0)
+		*(struct lock_holder *)found = *holder;
 	return holder->prepared == 0;
 }
 
@@ -49,7 +50,7 @@ bool writer_has_transactions(struct writer *w, bool only_prepared)
 	const struct partition_claim all = {.all = true};
 	const struct catalog *catalog;
 	struct query_error error;
-	struct lock_holder holder;
+	struct lock_holder holder = {0};
 	bool found = false;
 	int rc;
 
@@ -57,9 +58,9 @@ bool writer_has_transactions(struct writer *w, bool only_prepared)
 		return true;
 	if (catalog == NULL)
 		return false;
-	rc = only_prepared ? locks_each_conflict(group_locks(w->conn), &all, until_prepared, &found)
+	rc = only_prepared ? locks_each_conflict(group_locks(w->conn), &all, take_prepared, &holder)
 			   : locks_find_conflict(group_locks(w->conn), &all, NULL, &holder, &found);
-	return rc != SQLITE_OK || found;
+	return rc != SQLITE_OK || found || (only_prepared && holder.prepared != 0);
 }
 
 static bool is_wanted(struct writer *w, const struct write_job *job)
@@ -175,13 +176,6 @@ static void explain_busy(struct write_job *job)
 		locked_rows_explain_nowait(&job->error, "another transaction has locked the key of these rows");
 	else
 		lock_wait_time_out(&job->error, 0);
-}
-
-static bool take_prepared(void *found, const struct lock_holder *holder)
-{
-	if (holder->prepared != 0)
-		*(struct lock_holder *)found = *holder;
-	return holder->prepared == 0;
 }
 
 /* A `prepare` that locks the partition need not wait for the open transactions of other keys. */
