@@ -6,7 +6,6 @@
  */
 #include "engine/query/partition_rules/group_priv.h"
 
-#include <ctype.h>
 #include <xxhash.h>
 
 #include "common/sql/module.h"
@@ -14,6 +13,7 @@
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
 #include "engine/query/ddl/schema_edit.h"
+#include "engine/query/functions/rowid_counters.h"
 
 static const char *const kind_names[TABLE_KINDS] = {
     [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "reference"};
@@ -413,16 +413,6 @@ struct misuse {
 	struct query_error refusal;
 };
 
-/* A foreign key may spell its parent's name in another case. */
-static uint64_t hash_folded(const char *name)
-{
-	uint64_t hash = 0;
-
-	for (; *name != '\0'; name++)
-		hash = XXH3_64bits_withSeed(&(char){(char)tolower((unsigned char)*name)}, 1, hash);
-	return hash;
-}
-
 static void note_table(struct query_conn *c, struct buf *list, const char *table)
 {
 	const struct conn_group *g = c->group;
@@ -457,7 +447,9 @@ static bool has_table(const struct buf *list, const char *table)
 /* Takes a refusal out of *error. */
 static void note_misuse(struct query_conn *c, const char *name, bool is_trigger, struct query_error *error)
 {
-	const struct misuse m = {hash_folded(name), hash_folded(c->group->refused.other), is_trigger, false, *error};
+	/* The hash ignores case, because a foreign key may spell its parent's name in another one. */
+	const struct misuse m = {rowid_counters_hash(name), rowid_counters_hash(c->group->refused.other), is_trigger,
+				 false, *error};
 
 	if (error->code != QUERY_FORBIDDEN)
 		return;
@@ -496,7 +488,7 @@ static void recheck_trigger(struct query_conn *c, const char *const *row, struct
 	const struct buf *list = &c->group->misuses;
 
 	for (struct misuse *m = (struct misuse *)list->data; (uint8_t *)m < list->data + list->len; m++) {
-		if (!m->is_forbidden_trigger || m->name_hash != hash_folded(row[0]) || error->code != QUERY_OK)
+		if (!m->is_forbidden_trigger || m->name_hash != rowid_counters_hash(row[0]) || error->code != QUERY_OK)
 			continue;
 		check_one_trigger(c, row, error);
 		m->is_forbidden_trigger = error->code != QUERY_OK;
@@ -526,7 +518,7 @@ static bool may_hide_foreign_key(struct sql_lexer l)
 /* A trigger also seems to keep the rules once its forbidden table is gone, or a view through which it has used that. */
 static bool hides(const struct misuse *m, const char *name, bool is_of_view)
 {
-	const uint64_t hash = hash_folded(name);
+	const uint64_t hash = rowid_counters_hash(name);
 
 	return m->name_hash == hash || (m->is_forbidden_trigger && (is_of_view || m->used_hash == hash));
 }
