@@ -144,7 +144,7 @@ static size_t skip_blank(const struct buf *b, size_t i)
 			while (i < b->len && s[i] != '\n')
 				i++;
 		} else if (i + 1 < b->len && s[i] == '/' && s[i + 1] == '*') {
-			for (i += 2; i + 1 < b->len && !(s[i] == '*' && s[i + 1] == '/'); i++)
+			for (i++; i + 1 < b->len && !(s[i] == '*' && s[i + 1] == '/'); i++)
 				;
 			i += 2;
 		} else {

@@ -244,6 +244,18 @@ static void test_a_given_configuration_may_begin_with_a_byte_order_mark(void)
 	CU_ASSERT_FATAL(chdir(before) == 0);
 }
 
+/* The parser ends a comment at the first star and slash, even if the star is that of its beginning. */
+static void test_a_given_configuration_may_begin_with_the_shortest_comment(void)
+{
+	char dir[UNIT_PATH_MAX], before[PATH_MAX];
+	struct errmsg em = {0};
+
+	unit_tmpdir(dir);
+	CU_ASSERT_FATAL(getcwd(before, sizeof(before)) != NULL && chdir(dir) == 0);
+	UNIT_OK(start_with("/*/ {\"replicas\": 1}", &em), &em);
+	CU_ASSERT_FATAL(chdir(before) == 0);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -259,6 +271,8 @@ int main(void)
 	    {"a path is found though its end is missing", test_a_path_is_found_though_its_end_is_missing},
 	    {"a given configuration contradicts the one in force",
 	     test_a_given_configuration_contradicts_the_one_in_force},
+	    {"a given configuration may begin with the shortest comment",
+	     test_a_given_configuration_may_begin_with_the_shortest_comment},
 	    {"a given configuration may begin with a byte-order mark",
 	     test_a_given_configuration_may_begin_with_a_byte_order_mark},
 	    {NULL, NULL},
