@@ -6,32 +6,12 @@
 
 #include "common/sql/form.h"
 
-#define SLOTS     16384
 #define SCORE_MAX 16
 
-struct slot {
-	_Atomic uint32_t key;
-	_Atomic int score; /* the recent transactions that have written, minus those that have not */
-};
-
-struct lock_guesses {
-	struct slot slots[SLOTS];
-};
-
-struct lock_guesses *lock_guesses_create(void)
-{
-	return calloc(1, sizeof(struct lock_guesses));
-}
-
-void lock_guesses_free(struct lock_guesses *all)
-{
-	free(all);
-}
-
 /* NULL: such a read has not been outdated. */
-static struct slot *find(struct lock_guesses *all, uint32_t key)
+static struct lock_guess_slot *find(struct lock_guesses *all, uint32_t key)
 {
-	struct slot *s = &all->slots[key % SLOTS];
+	struct lock_guess_slot *s = &all->slots[key % LOCK_GUESS_SLOTS];
 
 	return key != 0 && s->key == key ? s : NULL;
 }
@@ -39,7 +19,7 @@ static struct slot *find(struct lock_guesses *all, uint32_t key)
 bool lock_guess_read(struct lock_guesses *all, struct lock_guess *g, size_t position, const char *sql, size_t len)
 {
 	uint32_t earlier = 0;
-	const struct slot *s;
+	const struct lock_guess_slot *s;
 	uint64_t form;
 
 	if (position >= LOCK_GUESS_STATEMENTS)
@@ -55,7 +35,7 @@ bool lock_guess_read(struct lock_guesses *all, struct lock_guess *g, size_t posi
 void lock_guess_end(struct lock_guesses *all, struct lock_guess *g, bool has_written)
 {
 	for (size_t i = 0; i < LOCK_GUESS_STATEMENTS; i++) {
-		struct slot *s = find(all, g->keys[i]);
+		struct lock_guess_slot *s = find(all, g->keys[i]);
 
 		if (s != NULL && has_written && s->score < SCORE_MAX)
 			s->score++;
@@ -70,8 +50,8 @@ void lock_guess_fail(struct lock_guesses *all, struct lock_guess *g, size_t outd
 	const uint32_t key = outdated_position < LOCK_GUESS_STATEMENTS ? g->keys[outdated_position] : 0;
 
 	if (key != 0 && find(all, key) == NULL) {
-		all->slots[key % SLOTS].score = 0;
-		all->slots[key % SLOTS].key = key;
+		all->slots[key % LOCK_GUESS_SLOTS].score = 0;
+		all->slots[key % LOCK_GUESS_SLOTS].key = key;
 	}
 	lock_guess_end(all, g, true);
 }

@@ -17,17 +17,23 @@
 
 #define LOCK_GUESS_MS         500 /* if the lock has had one holder for so long, nobody has or awaits it by a guess */
 #define LOCK_GUESS_STATEMENTS 48  /* a transaction's later reads are not guessed at */
+#define LOCK_GUESS_SLOTS      16384
 
-struct lock_guesses;
+struct lock_guess_slot {
+	_Atomic uint32_t key;
+	_Atomic int score; /* the recent transactions that have written, minus those that have not */
+};
+
+/* All zero at first. */
+struct lock_guesses {
+	struct lock_guess_slot slots[LOCK_GUESS_SLOTS];
+};
 
 /* Of one transaction. All zero at first. */
 struct lock_guess {
 	/* By the statement's position: a hash of the forms of all reads up to this one; 0: it is no read. */
 	uint32_t keys[LOCK_GUESS_STATEMENTS];
 };
-
-struct lock_guesses *lock_guesses_create(void); /* NULL: out of memory */
-void lock_guesses_free(struct lock_guesses *all);
 
 /* Notes a read before the transaction's first write. Returns whether it should have the lock. May be repeated. */
 bool lock_guess_read(struct lock_guesses *all, struct lock_guess *g, size_t position, const char *sql, size_t len);

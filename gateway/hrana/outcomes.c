@@ -6,46 +6,21 @@
 #include <string.h>
 #include <sys/param.h>
 
-struct rollback {
-	uint64_t key;
-	bool is_cancelled;
-};
-
-struct response {
-	uint64_t key, request_hash;
-	uint64_t first_byte;
-	size_t len; /* 0: its body was not kept */
-};
-
-struct outcomes {
-	uint64_t rollback_count;               /* ever added */
-	uint64_t first_response, end_response; /* positions that do not wrap around */
-	uint64_t first_byte, end_byte;         /* likewise, in bodies */
-	struct rollback rollbacks[OUTCOMES_KEPT];
-	struct response responses[OUTCOMES_KEPT];
-	uint8_t bodies[OUTCOMES_BYTES_MAX]; /* a ring, because long-lived small blocks would fragment the heap */
-};
-
-struct outcomes *outcomes_create(void)
-{
-	return calloc(1, sizeof(struct outcomes));
-}
-
 static void forget_oldest_response(struct outcomes *o)
 {
-	struct response *r = &o->responses[o->first_response % OUTCOMES_KEPT];
+	struct outcome_response *r = &o->responses[o->first_response % OUTCOMES_KEPT];
 
 	assert(o->first_response < o->end_response);
 	o->first_response++;
 	o->first_byte = r->first_byte + r->len;
 }
 
-static size_t len_before_wrap(const struct response *r)
+static size_t len_before_wrap(const struct outcome_response *r)
 {
 	return MIN(r->len, OUTCOMES_BYTES_MAX - r->first_byte % OUTCOMES_BYTES_MAX);
 }
 
-static void write_body(struct outcomes *o, const struct response *r, const uint8_t *body)
+static void write_body(struct outcomes *o, const struct outcome_response *r, const uint8_t *body)
 {
 	const size_t head = len_before_wrap(r);
 
@@ -53,7 +28,7 @@ static void write_body(struct outcomes *o, const struct response *r, const uint8
 	memcpy(o->bodies, body + head, r->len - head);
 }
 
-static void read_body(const struct outcomes *o, const struct response *r, struct buf *out)
+static void read_body(const struct outcomes *o, const struct outcome_response *r, struct buf *out)
 {
 	const size_t head = len_before_wrap(r);
 
@@ -61,19 +36,14 @@ static void read_body(const struct outcomes *o, const struct response *r, struct
 	buf_put(out, o->bodies, r->len - head);
 }
 
-void outcomes_free(struct outcomes *o)
-{
-	free(o);
-}
-
 void outcomes_add_rollback(struct outcomes *o, uint64_t key, bool is_cancelled)
 {
-	o->rollbacks[o->rollback_count++ % OUTCOMES_KEPT] = (struct rollback){key, is_cancelled};
+	o->rollbacks[o->rollback_count++ % OUTCOMES_KEPT] = (struct outcome_rollback){key, is_cancelled};
 }
 
 void outcomes_add_response(struct outcomes *o, uint64_t key, uint64_t request_hash, const struct buf *response)
 {
-	struct response r = {.key = key, .request_hash = request_hash, .first_byte = o->end_byte};
+	struct outcome_response r = {.key = key, .request_hash = request_hash, .first_byte = o->end_byte};
 
 	if (response != NULL && !response->failed && response->len <= OUTCOMES_RESPONSE_BYTES_MAX)
 		r.len = response->len;
@@ -88,7 +58,7 @@ void outcomes_add_response(struct outcomes *o, uint64_t key, uint64_t request_ha
 enum outcome outcomes_find(const struct outcomes *o, uint64_t key, uint64_t request_hash, struct buf *response)
 {
 	for (uint64_t i = o->end_response; i > o->first_response; i--) {
-		const struct response *r = &o->responses[(i - 1) % OUTCOMES_KEPT];
+		const struct outcome_response *r = &o->responses[(i - 1) % OUTCOMES_KEPT];
 
 		if (r->key != key)
 			continue;

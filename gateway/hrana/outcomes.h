@@ -22,10 +22,26 @@ enum outcome {
 	OUTCOME_REPEATED, /* the same request has ended it */
 };
 
-struct outcomes;
+struct outcome_rollback {
+	uint64_t key;
+	bool is_cancelled;
+};
 
-struct outcomes *outcomes_create(void); /* NULL: out of memory */
-void outcomes_free(struct outcomes *o);
+struct outcome_response {
+	uint64_t key, request_hash;
+	uint64_t first_byte;
+	size_t len; /* 0: its body was not kept */
+};
+
+/* All zero at first. Its members are private. */
+struct outcomes {
+	uint64_t rollback_count;               /* ever added */
+	uint64_t first_response, end_response; /* positions that do not wrap around */
+	uint64_t first_byte, end_byte;         /* likewise, in bodies */
+	struct outcome_rollback rollbacks[OUTCOMES_KEPT];
+	struct outcome_response responses[OUTCOMES_KEPT];
+	uint8_t bodies[OUTCOMES_BYTES_MAX]; /* a ring, because long-lived small blocks would fragment the heap */
+};
 
 void outcomes_add_rollback(struct outcomes *o, uint64_t key, bool is_cancelled);
 

@@ -25,7 +25,7 @@ struct streams {
 	struct store_holds *holds;
 	struct conn_pool *conns;
 	struct claims *claims;
-	struct lock_guesses *guesses;
+	struct lock_guesses guesses;
 	atomic_uint_fast64_t last_number;
 	atomic_size_t swept; /* since memory was given back */
 
@@ -35,7 +35,7 @@ struct streams {
 	size_t count, idle_bytes;
 	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
 	size_t random_left;
-	struct outcomes *outcomes;
+	struct outcomes outcomes;
 };
 
 /* ---- the table; mutex held */
@@ -95,7 +95,7 @@ static struct client_stream *create_stream(struct streams *t, const char *token,
 	if (s == NULL)
 		return NULL;
 	*s = (struct client_stream){
-	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = t->guesses, .number = ++t->last_number},
+	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = &t->guesses, .number = ++t->last_number},
 	    .term = term};
 	s->stream.claimant.all = t->claims;
 	memcpy(s->token, token, token_size);
@@ -129,7 +129,7 @@ static void retire(struct streams *t, struct client_stream *s, bool is_cancelled
 	if (s->id[0] != '\0')
 		take_out(t, s);
 	if (s->key != 0 && !s->may_have_committed && !s->is_remnant)
-		outcomes_add_rollback(t->outcomes, s->key, is_cancelled);
+		outcomes_add_rollback(&t->outcomes, s->key, is_cancelled);
 	if (s->key != 0)
 		LIST_REMOVE(s, chained);
 	leave_remnant(t, s);
@@ -313,7 +313,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response)
 {
 	pthread_mutex_lock(&t->mutex);
-	outcomes_add_response(t->outcomes, key, request_hash, response);
+	outcomes_add_response(&t->outcomes, key, request_hash, response);
 	pthread_mutex_unlock(&t->mutex);
 }
 
@@ -322,7 +322,7 @@ enum outcome streams_find_outcome(struct streams *t, uint64_t key, uint64_t requ
 	enum outcome outcome;
 
 	pthread_mutex_lock(&t->mutex);
-	outcome = outcomes_find(t->outcomes, key, request_hash, response);
+	outcome = outcomes_find(&t->outcomes, key, request_hash, response);
 	pthread_mutex_unlock(&t->mutex);
 	return outcome;
 }
@@ -500,12 +500,7 @@ struct streams *streams_create(const struct frontend_options *options, struct co
 {
 	struct streams *t = calloc(1, sizeof(*t));
 
-	if (t == NULL)
-		return NULL;
-	if ((t->outcomes = outcomes_create()) == NULL || (t->guesses = lock_guesses_create()) == NULL ||
-	    (t->holds = store_holds_create(options->store)) == NULL) {
-		lock_guesses_free(t->guesses);
-		outcomes_free(t->outcomes);
+	if (t == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
 		free(t);
 		return NULL;
 	}
@@ -525,8 +520,6 @@ void streams_free(struct streams *t)
 		return;
 	sweep_list(t, &all);
 	store_holds_free(t->holds);
-	lock_guesses_free(t->guesses);
-	outcomes_free(t->outcomes);
 	pthread_mutex_destroy(&t->mutex);
 	free(t);
 }

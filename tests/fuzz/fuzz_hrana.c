@@ -289,14 +289,14 @@ static void run_input(const uint8_t *data, size_t size, enum url_path url)
 	rowid_counters_reset(rowids, NULL);
 	stream.holds = holds;
 	stream.conns = conns;
-	FUZZ_CHECK((stream.guesses = lock_guesses_create()) != NULL);
+	FUZZ_CHECK((stream.guesses = calloc(1, sizeof(*stream.guesses))) != NULL);
 	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, url, p, line_end)) {
 		size -= (size_t)(line_end + 1 - p);
 		p = line_end + 1;
 	}
 	leave_lock();
 	stream_fini(&stream);
-	lock_guesses_free(stream.guesses);
+	free(stream.guesses);
 	FUZZ_CHECK(conn_pool_large_bytes(conns) == 0);
 	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0 && claims_get_counters(claims).bytes == 0);
 }

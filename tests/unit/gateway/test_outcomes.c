@@ -1,4 +1,6 @@
 /* test_outcomes.c - the memory of recent transactions is bounded, and never takes a commit for a rollback. */
+#include <stdlib.h>
+
 #include "gateway/hrana/outcomes.h"
 #include "tests/unit/unit.h"
 
@@ -25,7 +27,7 @@ static enum outcome find(const struct outcomes *o, uint64_t key, uint64_t hash)
 
 UNIT_TEST(only_the_same_request_gets_a_response_again)
 {
-	struct outcomes *o = outcomes_create();
+	struct outcomes *o = calloc(1, sizeof(*o));
 
 	UNIT_EQ(find(o, 0, 0), OUTCOME_NOT_RECORDED);
 	add_response(o, 1, OUTCOMES_RESPONSE_BYTES_MAX);
@@ -35,12 +37,12 @@ UNIT_TEST(only_the_same_request_gets_a_response_again)
 	UNIT_EQ(find(o, 1, HASH + 1), OUTCOME_IN_DOUBT);
 	UNIT_EQ(find(o, 2, HASH), OUTCOME_IN_DOUBT);
 	UNIT_EQ(find(o, 3, HASH), OUTCOME_IN_DOUBT);
-	outcomes_free(o);
+	free(o);
 }
 
 UNIT_TEST(commits_displace_older_commits_but_no_rollbacks)
 {
-	struct outcomes *o = outcomes_create();
+	struct outcomes *o = calloc(1, sizeof(*o));
 
 	outcomes_add_rollback(o, 1, false);
 	outcomes_add_rollback(o, 2, true);
@@ -54,18 +56,18 @@ UNIT_TEST(commits_displace_older_commits_but_no_rollbacks)
 		outcomes_add_rollback(o, UINT64_MAX - i, false);
 	UNIT_EQ(find(o, 1, HASH), OUTCOME_NOT_RECORDED);
 	UNIT_EQ(find(o, 2, HASH), OUTCOME_CANCELLED);
-	outcomes_free(o);
+	free(o);
 }
 
 UNIT_TEST(large_responses_are_forgotten_sooner)
 {
-	struct outcomes *o = outcomes_create();
+	struct outcomes *o = calloc(1, sizeof(*o));
 
 	for (uint64_t key = 1; key <= 1 + OUTCOMES_BYTES_MAX / OUTCOMES_RESPONSE_BYTES_MAX; key++)
 		add_response(o, key, OUTCOMES_RESPONSE_BYTES_MAX);
 	UNIT_EQ(find(o, 1, HASH), OUTCOME_NOT_RECORDED);
 	UNIT_EQ(find(o, 2, HASH), OUTCOME_REPEATED);
-	outcomes_free(o);
+	free(o);
 }
 
 static void put_pattern(struct buf *out, uint64_t key, size_t len)
@@ -77,7 +79,7 @@ static void put_pattern(struct buf *out, uint64_t key, size_t len)
 UNIT_TEST(the_oldest_response_stays_whole_while_the_ring_wraps_around)
 {
 	const size_t len = 60001, kept = OUTCOMES_BYTES_MAX / len;
-	struct outcomes *o = outcomes_create();
+	struct outcomes *o = calloc(1, sizeof(*o));
 
 	for (uint64_t key = 1; key <= 3 * kept + 1; key++) {
 		const uint64_t oldest = key < kept ? 1 : key - kept + 1;
@@ -93,5 +95,5 @@ UNIT_TEST(the_oldest_response_stays_whole_while_the_ring_wraps_around)
 		buf_fini(&expected);
 		buf_fini(&found);
 	}
-	outcomes_free(o);
+	free(o);
 }
