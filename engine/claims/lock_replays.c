@@ -20,7 +20,7 @@ bool claims_await_replays(const struct claims *all)
 
 bool claimant_passes_replay_check(struct claimant *c)
 {
-	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed, c->is_read_committed))
+	if (!c->is_replaying || !lock_grants_find_other(&c->all->grants, &c->locks, &c->replayed, c->is_read_committed))
 		return true;
 	claimant_fail_replay(c);
 	return false;
@@ -30,22 +30,22 @@ bool claimant_passes_replay_check(struct claimant *c)
 void claimant_note_grant(struct claimant *c, const struct claim_set *set)
 {
 	if (c->locks.count > 0)
-		lock_grants_add(c->all->grants, &c->locks, &c->receipt, clock_wall_us());
+		lock_grants_add(&c->all->grants, &c->locks, &c->receipt, clock_wall_us());
 	if (set != NULL && !c->serves_replay && !c->is_replaying)
-		lock_grants_add_uses(c->all->grants, set, c->receipt.holder, claims_await_replays(c->all));
+		lock_grants_add_uses(&c->all->grants, set, c->receipt.holder, claims_await_replays(c->all));
 }
 
 void claimant_note_counted_write(struct claimant *c)
 {
 	claimant_note_grant(c, NULL);
-	lock_grants_add_unknown_use(c->all->grants);
-	lock_grants_add_unknown_write(c->all->grants, clock_wall_us());
+	lock_grants_add_unknown_use(&c->all->grants);
+	lock_grants_add_unknown_write(&c->all->grants, clock_wall_us());
 }
 
 void claimant_check_old_write(struct claimant *c, const struct row_claim *write, uint64_t since_us,
 			      bool may_be_outdated)
 {
-	if (lock_grants_find_write(c->all->grants, write, since_us, may_be_outdated ? c->all->wait_ms * 1000 : 0))
+	if (lock_grants_find_write(&c->all->grants, write, since_us, may_be_outdated ? c->all->wait_ms * 1000 : 0))
 		scheduler_fail_overwritten(&c->owner);
 }
 
@@ -61,7 +61,7 @@ void claims_begin_term(struct claims *all, uint64_t term, struct previous_master
 {
 	pthread_mutex_lock(&all->mutex);
 	all->unclaimed_lsn = 0; /* That record may have been truncated. */
-	lock_grants_begin_term(all->grants, term, previous, clock_wall_us());
+	lock_grants_begin_term(&all->grants, term, previous, clock_wall_us());
 	if (previous.term != 0) {
 		expect_replays(all, NEW_TERM_MS);
 		all->guesses_until_ms = clock_coarse_ms() + GUESSES_MS;
@@ -72,7 +72,7 @@ void claims_begin_term(struct claims *all, uint64_t term, struct previous_master
 void claims_expect_replays(struct claims *all)
 {
 	pthread_mutex_lock(&all->mutex);
-	lock_grants_note_loss(all->grants);
+	lock_grants_note_loss(&all->grants);
 	expect_replays(all, LOSS_MS);
 	pthread_mutex_unlock(&all->mutex);
 }
@@ -82,7 +82,7 @@ uint64_t claims_get_term(struct claims *all)
 	uint64_t term;
 
 	pthread_mutex_lock(&all->mutex);
-	term = lock_grants_term(all->grants);
+	term = all->grants.term;
 	pthread_mutex_unlock(&all->mutex);
 	return term;
 }
@@ -97,8 +97,8 @@ bool claimant_must_watch_write(const struct claimant *c)
 		     (c->has_write_lock && scheduler_has_other_ordered_values(all->scheduler, &c->owner)) ||
 		     (c->role >= CLAIMANT_WRITE && claims_await_replays(all));
 	if (!must_watch) {
-		lock_grants_add_unknown_use(all->grants);
-		lock_grants_add_unknown_write(all->grants, clock_wall_us());
+		lock_grants_add_unknown_use(&all->grants);
+		lock_grants_add_unknown_write(&all->grants, clock_wall_us());
 	}
 	pthread_mutex_unlock(&all->mutex);
 	return must_watch;

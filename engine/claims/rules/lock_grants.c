@@ -4,37 +4,12 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#define BUCKETS     8192
-#define BUCKET_SIZE 8
-#define WRITE_SLOTS 65536
-
 /* The uses that one request notes by row. More would displace the locks. */
 #define USES_MAX            4096
 #define UNEXPECTED_USES_MAX 64
 
 enum table_part { ANY_ROW, ALL_ROWS };
 enum row_use { LOCKED, MET_AS_DUPLICATE, WRITTEN_UNCHANGED, WRITTEN };
-
-struct grant {
-	uint64_t subject; /* the hash of a row, or of a table_part */
-	uint64_t holder, number;
-	uint64_t other_number; /* no other holder has had a later grant */
-};
-
-struct bucket {
-	uint64_t forgotten; /* the last number that has left it, which is the highest */
-	struct grant grants[BUCKET_SIZE];
-};
-
-struct lock_grants {
-	uint64_t term, term_us;
-	struct previous_master previous;
-	uint64_t last, last_before_term, last_before_loss; /* numbers of grants */
-	uint64_t first_known;                              /* the rows of earlier ones may have had unknown uses */
-	uint64_t last_attempt_us;
-	struct bucket buckets[BUCKETS];
-	uint64_t unknown_write_us, write_us[WRITE_SLOTS]; /* the last ones; subjects may share a slot */
-};
 
 static bool names_one_row(const struct row_claim *c)
 {
@@ -52,11 +27,11 @@ static uint64_t hash_table(const struct row_claim *c, enum table_part part, enum
 }
 
 /* Returns the position of the subject's grant, or else that of the oldest one. */
-static size_t find(const struct bucket *b, uint64_t subject)
+static size_t find(const struct grant_bucket *b, uint64_t subject)
 {
 	size_t oldest = 0;
 
-	for (size_t i = 0; i < BUCKET_SIZE; i++) {
+	for (size_t i = 0; i < GRANT_BUCKET_SIZE; i++) {
 		if (b->grants[i].subject == subject)
 			return i;
 		if (b->grants[i].number < b->grants[oldest].number)
@@ -67,8 +42,8 @@ static size_t find(const struct bucket *b, uint64_t subject)
 
 static void add(struct lock_grants *g, uint64_t subject, uint64_t holder)
 {
-	struct bucket *b = &g->buckets[subject % BUCKETS];
-	struct grant *grant = &b->grants[find(b, subject)];
+	struct grant_bucket *b = &g->buckets[subject % GRANT_BUCKETS];
+	struct lock_grant *grant = &b->grants[find(b, subject)];
 
 	if (grant->subject != subject) {
 		grant->subject = subject;
@@ -83,8 +58,8 @@ static void add(struct lock_grants *g, uint64_t subject, uint64_t holder)
 
 static uint64_t last_of_others(const struct lock_grants *g, uint64_t subject, uint64_t holder)
 {
-	const struct bucket *b = &g->buckets[subject % BUCKETS];
-	const struct grant *grant = &b->grants[find(b, subject)];
+	const struct grant_bucket *b = &g->buckets[subject % GRANT_BUCKETS];
+	const struct lock_grant *grant = &b->grants[find(b, subject)];
 
 	if (grant->subject != subject)
 		return b->forgotten;
@@ -205,8 +180,8 @@ void lock_grants_add_writes(struct lock_grants *g, const struct claim_set *set, 
 		if (c->shape.table == ANY_TABLE) {
 			lock_grants_add_unknown_write(g, now_us);
 		} else if (writes_old_rows(c)) {
-			g->write_us[hash_table(c, ANY_ROW, WRITTEN) % WRITE_SLOTS] = now_us;
-			g->write_us[hash_written(c) % WRITE_SLOTS] = now_us;
+			g->write_us[hash_table(c, ANY_ROW, WRITTEN) % GRANT_WRITE_SLOTS] = now_us;
+			g->write_us[hash_written(c) % GRANT_WRITE_SLOTS] = now_us;
 		}
 	}
 }
@@ -218,7 +193,7 @@ void lock_grants_add_unknown_write(struct lock_grants *g, uint64_t now_us)
 
 static bool was_written(const struct lock_grants *g, uint64_t subject, uint64_t since_us)
 {
-	return g->write_us[subject % WRITE_SLOTS] > since_us;
+	return g->write_us[subject % GRANT_WRITE_SLOTS] > since_us;
 }
 
 bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us, uint64_t turn_us)
@@ -241,19 +216,4 @@ void lock_grants_begin_term(struct lock_grants *g, uint64_t term, struct previou
 	g->previous = previous;
 	g->term_us = now_us;
 	g->last_before_term = g->last_before_loss = ++g->last;
-}
-
-uint64_t lock_grants_term(const struct lock_grants *g)
-{
-	return g->term;
-}
-
-struct lock_grants *lock_grants_create(void)
-{
-	return calloc(1, sizeof(struct lock_grants));
-}
-
-void lock_grants_free(struct lock_grants *g)
-{
-	free(g);
 }

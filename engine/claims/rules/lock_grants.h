@@ -9,6 +9,10 @@
 
 #include "engine/claims/rules/row_claim.h"
 
+#define GRANT_BUCKETS     8192
+#define GRANT_BUCKET_SIZE 8
+#define GRANT_WRITE_SLOTS 65536
+
 /* The proof that a transaction has had a statement's locks. Its times are the wall clock's. All zero: it proves none. */
 struct lock_receipt {
 	uint64_t term, grant;
@@ -17,17 +21,33 @@ struct lock_receipt {
 	uint64_t expiry_us;  /* from then on a master of 0.8.0 may have ended the locks without a record; 0: never */
 };
 
-struct lock_grants;
-
-struct lock_grants *lock_grants_create(void); /* NULL: out of memory */
-void lock_grants_free(struct lock_grants *g);
-
 struct previous_master {
 	uint64_t term, last_commit_us;
 };
 
+struct lock_grant {
+	uint64_t subject; /* the hash of a row, or of a table_part */
+	uint64_t holder, number;
+	uint64_t other_number; /* no other holder has had a later grant */
+};
+
+struct grant_bucket {
+	uint64_t forgotten; /* the last number that has left it, which is the highest */
+	struct lock_grant grants[GRANT_BUCKET_SIZE];
+};
+
+/* All zero at first. Its members are private, but for the term. */
+struct lock_grants {
+	uint64_t term, term_us;
+	struct previous_master previous;
+	uint64_t last, last_before_term, last_before_loss; /* numbers of grants */
+	uint64_t first_known;                              /* the rows of earlier ones may have had unknown uses */
+	uint64_t last_attempt_us;
+	struct grant_bucket buckets[GRANT_BUCKETS];
+	uint64_t unknown_write_us, write_us[GRANT_WRITE_SLOTS]; /* the last ones; subjects may share a slot */
+};
+
 void lock_grants_begin_term(struct lock_grants *g, uint64_t term, struct previous_master previous, uint64_t now_us);
-uint64_t lock_grants_term(const struct lock_grants *g);
 
 /* Notes the locks among these claims, and updates the receipt of their transaction. */
 void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us);

@@ -45,7 +45,7 @@ static bool is_lost(const struct lock_grants *g, int64_t row, struct lock_receip
 UNIT_TEST(recent_grants_are_known_exactly)
 {
 	enum { COUNT = 3000, ROWS = 20, LOOK_BACK = 12 };
-	struct lock_grants *g = lock_grants_create();
+	struct lock_grants *g = calloc(1, sizeof(*g));
 	struct lock_receipt receipts[COUNT];
 	int64_t rows[COUNT];
 	unsigned seed = 1;
@@ -62,12 +62,12 @@ UNIT_TEST(recent_grants_are_known_exactly)
 				has_other |= receipts[i].holder != receipts[asked].holder;
 		UNIT_EQ(is_lost(g, rows[asked], receipts[asked]), has_other);
 	}
-	lock_grants_free(g);
+	free(g);
 }
 
 UNIT_TEST(a_forgotten_grant_still_counts)
 {
-	struct lock_grants *g = lock_grants_create();
+	struct lock_grants *g = calloc(1, sizeof(*g));
 	const struct lock_receipt kept = grant(g, TABLE, 0, 0), lost = grant(g, TABLE, 1, 0);
 	int64_t row = 1;
 
@@ -79,12 +79,12 @@ UNIT_TEST(a_forgotten_grant_still_counts)
 	UNIT_EQ(is_lost(g, 1, lost), true);
 	grant(g, TABLE, 1, lost.holder);
 	UNIT_EQ(is_lost(g, 1, lost), true);
-	lock_grants_free(g);
+	free(g);
 }
 
 UNIT_TEST(only_a_receipt_of_the_previous_master_counts)
 {
-	struct lock_grants *g = lock_grants_create();
+	struct lock_grants *g = calloc(1, sizeof(*g));
 	struct lock_receipt old = {.term = 3, .grant = 99, .holder = 1};
 
 	lock_grants_begin_term(g, 2, (struct previous_master){.term = 1}, NOW_US);
@@ -100,7 +100,7 @@ UNIT_TEST(only_a_receipt_of_the_previous_master_counts)
 	UNIT_EQ(is_lost(g, 1, old), false);
 	lock_grants_begin_term(g, 7, (struct previous_master){.term = 6}, NOW_US);
 	UNIT_EQ(is_lost(g, 1, old), true);
-	lock_grants_free(g);
+	free(g);
 }
 
 /* A write has used the rows from `first` to `last` without a change. */
@@ -124,7 +124,7 @@ static void use(struct lock_grants *g, int64_t first, int64_t last, bool is_dupl
 
 UNIT_TEST(a_use_counts_for_its_row_and_many_count_for_their_table)
 {
-	struct lock_grants *g = lock_grants_create();
+	struct lock_grants *g = calloc(1, sizeof(*g));
 	const struct lock_receipt first = grant(g, TABLE, 1, 0), second = grant(g, TABLE, 2, 0);
 	struct claim_set set = lock_of(TABLE, 2);
 
@@ -140,12 +140,12 @@ UNIT_TEST(a_use_counts_for_its_row_and_many_count_for_their_table)
 	UNIT_EQ(is_lost(g, 2, second), true);
 	UNIT_EQ(lock_grants_find_other(g, &set, &second, false), false);
 	buf_fini(&set.bytes);
-	lock_grants_free(g);
+	free(g);
 }
 
 UNIT_TEST(an_unknown_use_concerns_only_the_locks_from_before_a_loss)
 {
-	struct lock_grants *g = lock_grants_create();
+	struct lock_grants *g = calloc(1, sizeof(*g));
 	const struct lock_receipt lost = grant(g, TABLE, 1, 0);
 	struct lock_receipt held;
 
@@ -160,5 +160,5 @@ UNIT_TEST(an_unknown_use_concerns_only_the_locks_from_before_a_loss)
 	UNIT_EQ(is_lost(g, 2, held), false);
 	lock_grants_add_unknown_use(g);
 	UNIT_EQ(is_lost(g, 2, held), true);
-	lock_grants_free(g);
+	free(g);
 }
