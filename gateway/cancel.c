@@ -46,7 +46,7 @@ void cancel_by_key(struct front_request *req)
 		return;
 	}
 	/* A request leaves only after its stream has become idle, so this order misses no transaction. */
-	has_ended = cancel_keys_cancel(f->cancel_keys, key, f->activities);
+	has_ended = cancel_keys_cancel(&f->cancel_keys, key, f->activities);
 	while ((transaction = streams_find_by_cancel_key(f->streams, key)) != 0)
 		streams_cancel(f->streams, transaction, req->worker);
 	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\"}\n", has_ended ? "ended" : "running");

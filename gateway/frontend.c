@@ -386,6 +386,7 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	f->options = *options;
 	pthread_mutex_init(&f->mutex, NULL);
+	pthread_mutex_init(&f->cancel_keys.mutex, NULL);
 	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
 	f->fence.began_ms = clock_mono_ms();
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
@@ -395,9 +396,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->cuts = kept_cuts_create(options->store);
 	f->snapshots = kept_snapshots_create(options->store, shared_cut_free);
 	f->activities = activities_create(options->config->http.workers);
-	f->cancel_keys = cancel_keys_create();
-	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->cancel_keys != NULL &&
-		      f->claimants != NULL && f->snapshots != NULL
+	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->claimants != NULL &&
+		      f->snapshots != NULL
 		  ? start_threads(f, em)
 		  : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -440,7 +440,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
-	cancel_keys_free(f->cancel_keys);
+	pthread_mutex_destroy(&f->cancel_keys.mutex);
 	group_claimants_free(f->claimants);
 	claims_free(f->claims);
 	conn_pool_free(f->conns);

@@ -7,20 +7,6 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define BUCKETS         512
-#define KEYS_PER_BUCKET 8
-
-struct bucket {
-	LIST_HEAD(, cancellable) running;
-	uint64_t cancelled[KEYS_PER_BUCKET]; /* a ring */
-	size_t cancelled_count;
-};
-
-struct cancel_keys {
-	pthread_mutex_t mutex;
-	struct bucket buckets[BUCKETS];
-};
-
 uint64_t cancel_key_of(const char *text, const char *token)
 {
 	uint64_t key;
@@ -31,26 +17,9 @@ uint64_t cancel_key_of(const char *text, const char *token)
 	return key != 0 ? key : 1;
 }
 
-struct cancel_keys *cancel_keys_create(void)
+static bool is_cancelled(const struct cancel_bucket *b, uint64_t key)
 {
-	struct cancel_keys *all = calloc(1, sizeof(*all));
-
-	if (all != NULL)
-		pthread_mutex_init(&all->mutex, NULL);
-	return all;
-}
-
-void cancel_keys_free(struct cancel_keys *all)
-{
-	if (all == NULL)
-		return;
-	pthread_mutex_destroy(&all->mutex);
-	free(all);
-}
-
-static bool is_cancelled(const struct bucket *b, uint64_t key)
-{
-	for (size_t i = 0; i < KEYS_PER_BUCKET; i++)
+	for (size_t i = 0; i < CANCEL_KEYS_PER_BUCKET; i++)
 		if (b->cancelled[i] == key)
 			return true;
 	return false;
@@ -58,7 +27,7 @@ static bool is_cancelled(const struct bucket *b, uint64_t key)
 
 bool cancel_keys_enter(struct cancel_keys *all, struct cancellable *c, uint64_t activity_id)
 {
-	struct bucket *b = &all->buckets[c->key % BUCKETS];
+	struct cancel_bucket *b = &all->buckets[c->key % CANCEL_BUCKETS];
 	bool may_run;
 
 	if (c->key == 0)
@@ -86,14 +55,14 @@ void cancel_keys_leave(struct cancel_keys *all, struct cancellable *c)
 
 bool cancel_keys_cancel(struct cancel_keys *all, uint64_t key, struct activities *activities)
 {
-	struct bucket *b = &all->buckets[key % BUCKETS];
+	struct cancel_bucket *b = &all->buckets[key % CANCEL_BUCKETS];
 	const struct cancellable *c;
 	bool have_left = true;
 
 	assert(key != 0);
 	pthread_mutex_lock(&all->mutex);
 	if (!is_cancelled(b, key))
-		b->cancelled[b->cancelled_count++ % KEYS_PER_BUCKET] = key;
+		b->cancelled[b->cancelled_count++ % CANCEL_KEYS_PER_BUCKET] = key;
 	LIST_FOREACH(c, &b->running, listed) {
 		if (c->key == key) {
 			activities_cancel(activities, c->activity_id, true, true);

@@ -9,7 +9,8 @@
 
 #include "common/api/activity.h"
 
-struct cancel_keys;
+#define CANCEL_BUCKETS         512
+#define CANCEL_KEYS_PER_BUCKET 8
 
 /* It is a part of a request, and begins zeroed. */
 struct cancellable {
@@ -21,11 +22,20 @@ struct cancellable {
 	LIST_ENTRY(cancellable) listed;
 };
 
+struct cancel_bucket {
+	LIST_HEAD(, cancellable) running;
+	uint64_t cancelled[CANCEL_KEYS_PER_BUCKET]; /* a ring */
+	size_t cancelled_count;
+};
+
+/* All zero at first, but for the mutex, which its owner initializes. */
+struct cancel_keys {
+	pthread_mutex_t mutex;
+	struct cancel_bucket buckets[CANCEL_BUCKETS];
+};
+
 /* The same text gives each token another key. 0: the text is NULL or invalid. */
 uint64_t cancel_key_of(const char *text, const char *token);
-
-struct cancel_keys *cancel_keys_create(void);   /* NULL: out of memory */
-void cancel_keys_free(struct cancel_keys *all); /* all requests have left; NULL is fine */
 
 /* It may be called again for the same request. False: the key was cancelled, so the request must not run. */
 bool cancel_keys_enter(struct cancel_keys *all, struct cancellable *c, uint64_t activity_id);
