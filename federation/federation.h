@@ -15,14 +15,13 @@ struct federation {
 	struct remote_pool *pool;
 	struct remote_access *access;   /* both borrowed */
 	struct remote_schemas *schemas; /* what is known of other nodes' tables */
-	char *dir;                      /* where rows go that outgrow memory */
+	const char *dir;                /* where rows go that outgrow memory; borrowed */
 	struct remote_releases *releases;
 	struct remote_waiter waiter; /* its creator may set it before the first request */
 };
 
-/* dir is copied. */
-enum db_err federation_create(struct federation **out, struct remote_pool *pool, struct remote_access *access,
-			      const char *dir, struct errmsg *em);
-void federation_free(struct federation *f); /* no request is under way; NULL is fine */
+enum db_err federation_init(struct federation *f, struct remote_pool *pool, struct remote_access *access,
+			    const char *dir, struct errmsg *em);
+void federation_fini(struct federation *f); /* no request is under way; also after an error, or if f is zeroed */
 
 #endif

@@ -176,7 +176,7 @@ void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 	conn_pool_sweep(f->conns, keep_lsn, clock_mono_ms());
 	kept_cuts_sweep(f->cuts, keep_lsn);
 	kept_snapshots_sweep(f->snapshots, keep_lsn, clock_mono_ms());
-	remote_releases_send_overdue(f->federation->releases);
+	remote_releases_send_overdue(f->federation.releases);
 }
 
 void frontend_disconnect_slow_clients(struct frontend *f, uint64_t keep_lsn)
@@ -359,7 +359,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 {
 	const struct frontend_options *o = &f->options;
 	const struct cluster_config *config = o->config;
-	enum db_err err = federation_create(&f->federation, o->pool, o->access, o->node_id, em);
+	enum db_err err = federation_init(&f->federation, o->pool, o->access, o->node_id, em);
 
 	if (err == DB_OK)
 		err = slow_pool_create(&f->slow_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
@@ -367,7 +367,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 		err = slow_pool_create(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max,
 				       em);
 	if (err == DB_OK)
-		f->federation->waiter = (struct remote_waiter){slow_pool_set_waiting, f->federated_pool};
+		f->federation.waiter = (struct remote_waiter){slow_pool_set_waiting, f->federated_pool};
 	if (err == DB_OK)
 		err = mover_create(&f->mover, f, em);
 	if (err == DB_OK)
@@ -438,7 +438,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->federated_pool);
 	slow_pool_free(f->slow_pool);
 	slow_pool_free(f->watch_pool);
-	federation_free(f->federation);
+	federation_fini(&f->federation);
 	streams_free(f->streams);
 	pthread_mutex_destroy(&f->cancel_keys.mutex);
 	group_claimants_free(f->claimants);

@@ -339,7 +339,7 @@ enum db_err slow_pool_create(struct slow_pool **out, const struct frontend *f, u
 	*out = NULL;
 	if (p == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	*p = (struct slow_pool){&f->options, f->federation, .queue_max = queue_max};
+	*p = (struct slow_pool){&f->options, &f->federation, .queue_max = queue_max};
 	p->slots = (struct slow_slots){.long_max = long_max, .suspended_bytes_max = memory_get_limits()->held_bytes};
 	STAILQ_INIT(&p->fresh);
 	STAILQ_INIT(&p->preempted);

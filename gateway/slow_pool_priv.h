@@ -68,7 +68,7 @@ struct slow_thread {
 
 struct slow_pool {
 	const struct frontend_options *options;
-	struct federation *federation;
+	const struct federation *federation;
 	unsigned queue_max;
 	pthread_mutex_t mutex; /* guards everything below; the atomic members are also read without it */
 	struct slow_thread *threads;

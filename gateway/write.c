@@ -277,7 +277,7 @@ void fill_and_write(struct front_request *req)
 {
 	if (req->reads != NULL) /* The request has been planned again. */
 		req->reads->ops->close(req->reads);
-	req->reads = remote_reads_of_request(req->worker->frontend->federation, req->federated);
+	req->reads = remote_reads_of_request(&req->worker->frontend->federation, req->federated);
 	if (req->reads == NULL)
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 	else if (was_committed(req))

@@ -288,7 +288,7 @@ struct remote_reads *hrana_create_reads(struct stream_run *run, const struct que
 					.statement_count = 1, .counters = run->at.state.conn.counters};
 
 	memcpy(request.trace_id, req->query->trace_id, sizeof(request.trace_id));
-	return remote_reads_of_statement(req->worker->frontend->federation, &request, c, options, &run->error);
+	return remote_reads_of_statement(&req->worker->frontend->federation, &request, c, options, &run->error);
 }
 
 /* The statement itself reports an error of the other cluster. */

@@ -559,7 +559,7 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 	/* The caller of a longer cut may hold c at an old schema. */
 	const uint64_t until_ms = cut->is_single ? limits->deadline_ms : clock_mono_ms() + OPTIONAL_WAIT_MS;
 	struct reading r;
-	struct group_reader reader = {.federation = cut->frontend->federation,
+	struct group_reader reader = {.federation = &cut->frontend->federation,
 				      .asker = &r.asker,
 				      .put_step = put_step,
 				      .arg = &r,

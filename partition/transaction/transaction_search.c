@@ -59,7 +59,7 @@ static enum query_outcome read_unclaimed(struct group_txn *t, struct planner *pl
 					 const struct query_request *request, bool sees_log)
 {
 	const struct query_read_limits limits = txn_read_limits(t);
-	const struct group_reader reader = {.federation = t->frontend->federation,
+	const struct group_reader reader = {.federation = &t->frontend->federation,
 					    .planner = planner,
 					    .asker = &t->asker,
 					    .partitions = t->catalog->members,

@@ -174,7 +174,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	struct group_txn *t = source->t;
 	const struct step_statement *s = &t->entries[source->at].s;
 	const struct query_read_limits limits = txn_read_limits(t);
-	struct group_reader reader = {.federation = t->frontend->federation,
+	struct group_reader reader = {.federation = &t->frontend->federation,
 				      .planner = planner,
 				      .asker = &t->asker,
 				      .partitions = plan->partitions,
