@@ -3,38 +3,8 @@
 #include "common/auth/throttle.h"
 
 #include <netinet/in.h>
-#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
-
-#define SETS 256u
-#define WAYS 4u
-
-struct entry {
-	struct throttle_address address;
-	bool used;
-	unsigned waiting;
-	uint64_t score; /* as of last_ms, in thousandths */
-	uint64_t last_ms;
-	uint64_t failures, next_line;
-};
-
-struct throttle {
-	uint64_t seed;
-	uint64_t lines_since_ms;
-	unsigned lines;
-	uint64_t not_shown;
-	struct entry entries[SETS][WAYS];
-};
-
-struct throttle *throttle_create(uint64_t seed)
-{
-	struct throttle *t = calloc(1, sizeof(*t));
-
-	if (t != NULL)
-		t->seed = seed;
-	return t;
-}
 
 bool throttle_address_of(struct throttle_address *out, const struct sockaddr *address)
 {
@@ -53,38 +23,39 @@ bool throttle_address_of(struct throttle_address *out, const struct sockaddr *ad
 	return true;
 }
 
-static struct entry *set_of(struct throttle *t, const struct throttle_address *address)
+static struct throttle_entry *set_of(struct throttle *t, const struct throttle_address *address)
 {
-	return t->entries[XXH3_64bits_withSeed(address->bytes, sizeof(address->bytes), t->seed) % SETS];
+	return t->entries[XXH3_64bits_withSeed(address->bytes, sizeof(address->bytes), t->seed) % THROTTLE_SETS];
 }
 
-static struct entry *find(struct entry *set, const struct throttle_address *address)
+static struct throttle_entry *find(struct throttle_entry *set, const struct throttle_address *address)
 {
 	unsigned i;
 
-	for (i = 0; i < WAYS; i++)
+	for (i = 0; i < THROTTLE_WAYS; i++)
 		if (set[i].used && memcmp(&set[i].address, address, sizeof(*address)) == 0)
 			return &set[i];
 	return NULL;
 }
 
 /* A free place, or that of the address that failed longest ago; one with answers waiting only if all have. */
-static struct entry *take_place(struct entry *set, const struct throttle_address *address, uint64_t now_ms)
+static struct throttle_entry *take_place(struct throttle_entry *set, const struct throttle_address *address,
+					 uint64_t now_ms)
 {
-	struct entry *best = &set[0];
+	struct throttle_entry *best = &set[0];
 	unsigned i;
 
-	for (i = 1; i < WAYS && best->used; i++) {
+	for (i = 1; i < THROTTLE_WAYS && best->used; i++) {
 		bool waits = set[i].waiting > 0, best_waits = best->waiting > 0;
 
 		if (!set[i].used || (best_waits && !waits) || (best_waits == waits && set[i].last_ms < best->last_ms))
 			best = &set[i];
 	}
-	*best = (struct entry){.address = *address, .used = true, .last_ms = now_ms, .next_line = 1};
+	*best = (struct throttle_entry){.address = *address, .used = true, .last_ms = now_ms, .next_line = 1};
 	return best;
 }
 
-static bool may_log(struct throttle *t, struct entry *e, uint64_t now_ms)
+static bool may_log(struct throttle *t, struct throttle_entry *e, uint64_t now_ms)
 {
 	if (e->failures < e->next_line)
 		return false;
@@ -104,7 +75,7 @@ static bool may_log(struct throttle *t, struct entry *e, uint64_t now_ms)
 struct throttle_verdict throttle_failed(struct throttle *t, const struct throttle_address *address, uint64_t now_ms)
 {
 	struct throttle_verdict v = {0};
-	struct entry *set = set_of(t, address), *e = find(set, address);
+	struct throttle_entry *set = set_of(t, address), *e = find(set, address);
 	uint64_t passed_ms, over;
 
 	if (e == NULL)
@@ -133,7 +104,7 @@ struct throttle_verdict throttle_failed(struct throttle *t, const struct throttl
 
 void throttle_answered(struct throttle *t, const struct throttle_address *address)
 {
-	struct entry *e = find(set_of(t, address), address);
+	struct throttle_entry *e = find(set_of(t, address), address);
 
 	if (e != NULL && e->waiting > 0)
 		e->waiting--; /* else it was forgotten meanwhile */

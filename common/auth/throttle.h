@@ -22,8 +22,8 @@
 #define THROTTLE_DELAY_MAX_MS 1000
 #define THROTTLE_WAITING_MAX  32
 #define THROTTLE_LINES_MAX    5 /* in the log, in a second */
-
-struct throttle;
+#define THROTTLE_SETS         256u
+#define THROTTLE_WAYS         4u
 
 struct throttle_address {
 	uint8_t bytes[16]; /* IPv4 as ::ffff:a.b.c.d */
@@ -37,7 +37,23 @@ struct throttle_verdict {
 	uint64_t not_shown; /* lines that were not written since the last one, for there were too many */
 };
 
-struct throttle *throttle_create(uint64_t seed); /* for free(); NULL: no memory. seed: of the table's hash */
+struct throttle_entry {
+	struct throttle_address address;
+	bool used;
+	unsigned waiting;
+	uint64_t score; /* as of last_ms, in thousandths */
+	uint64_t last_ms;
+	uint64_t failures, next_line;
+};
+
+/* All zero at first, but for the seed of its hash. The other members are private. */
+struct throttle {
+	uint64_t seed;
+	uint64_t lines_since_ms;
+	unsigned lines;
+	uint64_t not_shown;
+	struct throttle_entry entries[THROTTLE_SETS][THROTTLE_WAYS];
+};
 
 /* False: neither IPv4 nor IPv6. */
 bool throttle_address_of(struct throttle_address *out, const struct sockaddr *address);

@@ -292,7 +292,7 @@ static void http_delayed_answer(struct http_request *req)
 	struct http_server *s = req->worker->server;
 
 	pthread_mutex_lock(&s->throttle_lock);
-	throttle_answered(s->throttle, &req->delayed_address);
+	throttle_answered(&s->throttle, &req->delayed_address);
 	pthread_mutex_unlock(&s->throttle_lock);
 	reply_unauthorized(req);
 }
@@ -304,7 +304,7 @@ void http_reply_unauthorized(struct http_request *req)
 
 	if (throttle_address_of(&req->delayed_address, &req->peer.any)) { /* else it is not known */
 		pthread_mutex_lock(&s->throttle_lock);
-		v = throttle_failed(s->throttle, &req->delayed_address, clock_mono_ms());
+		v = throttle_failed(&s->throttle, &req->delayed_address, clock_mono_ms());
 		pthread_mutex_unlock(&s->throttle_lock);
 	}
 	http_count(&req->worker->counts.auth_failures_total);

@@ -208,7 +208,7 @@ struct http_server {
 	enum db_err listen_err; /* a worker could not listen; under accept_lock */
 	bool stopped;
 	_Atomic(struct http_cors *) cors; /* cors.c; NULL: no origin was ever allowed */
-	struct throttle *throttle;
+	struct throttle throttle;
 	pthread_mutex_t throttle_lock;
 	unsigned streams; /* that a producer may still use; under accept_lock */
 	char trace_prefix[40];

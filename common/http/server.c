@@ -51,7 +51,6 @@ static void destroy(struct http_server *s)
 	pthread_mutex_destroy(&s->addresses.lock);
 	pthread_mutex_destroy(&s->waits.lock);
 	http_cors_free(s);
-	free(s->throttle);
 	free(s->workers);
 	free(s);
 }
@@ -74,11 +73,10 @@ enum db_err http_server_create(struct http_server **out, const struct http_optio
 	pthread_mutex_init(&s->waits.lock, NULL);
 	err = http_trace_init(s, em);
 	s->workers = calloc(s->options.worker_count, sizeof(*s->workers));
-	if (getentropy(&s->addresses.seed, sizeof(s->addresses.seed)) == 0)
-		s->throttle = throttle_create(s->addresses.seed);
-	if (err == DB_OK && (s->workers == NULL || s->throttle == NULL ||
+	if (err == DB_OK && (s->workers == NULL || getentropy(&s->addresses.seed, sizeof(s->addresses.seed)) != 0 ||
 			     (options->cors != NULL && http_server_set_cors(s, options->cors) != DB_OK)))
 		err = errmsg_set(em, DB_NOMEM, "HTTP server: out of memory");
+	s->throttle.seed = s->addresses.seed;
 	while (err == DB_OK && s->worker_count < s->options.worker_count) {
 		err = http_worker_start(&s->workers[s->worker_count], s, s->worker_count, em);
 		s->worker_count += err == DB_OK;

@@ -349,7 +349,7 @@ static struct throttle_address address(const char *text)
 static void test_flood_is_slowed_and_others_are_not(void)
 {
 	struct throttle_address bad = address("10.0.0.1"), good = address("10.0.0.2");
-	struct throttle *t = throttle_create(7);
+	struct throttle *t = &(struct throttle){.seed = 7};
 	struct throttle_verdict v;
 	uint64_t last_ms = 0;
 	unsigned i, waiting = 0;
@@ -372,18 +372,16 @@ static void test_flood_is_slowed_and_others_are_not(void)
 	CU_ASSERT(!throttle_failed(t, &bad, 1000).refuse);
 	v = throttle_failed(t, &bad, 1000 + 60000);
 	CU_ASSERT(v.delay_ms == 0 && !v.refuse);
-	free(t);
 }
 
 static void test_one_failure_a_second_is_free(void)
 {
 	struct throttle_address a = address("2001:db8::1");
-	struct throttle *t = throttle_create(7);
+	struct throttle *t = &(struct throttle){.seed = 7};
 	unsigned i;
 
 	for (i = 0; i < 1000; i++)
 		CU_ASSERT_EQUAL(throttle_failed(t, &a, 5000 + i * 1000).delay_ms, 0);
-	free(t);
 }
 
 static void test_addresses(void)
@@ -401,7 +399,7 @@ static void test_addresses(void)
 
 static void test_log_lines_are_few(void)
 {
-	struct throttle *t = throttle_create(7);
+	struct throttle *t = &(struct throttle){.seed = 7};
 	struct throttle_address a = address("10.0.0.1");
 	struct throttle_verdict v;
 	unsigned i, lines = 0;
@@ -422,13 +420,12 @@ static void test_log_lines_are_few(void)
 	v = throttle_failed(t, &a, 12000);
 	left_out = v.not_shown;
 	CU_ASSERT(v.log && left_out >= 5000 - THROTTLE_LINES_MAX);
-	free(t);
 }
 
 /* Far more addresses than places, with answers waiting: what is forgotten stays harmless. */
 static void test_forgotten_addresses(void)
 {
-	struct throttle *t = throttle_create(7);
+	struct throttle *t = &(struct throttle){.seed = 7};
 	struct throttle_address a = address("10.0.0.1");
 	unsigned i, k;
 
@@ -444,7 +441,6 @@ static void test_forgotten_addresses(void)
 		throttle_answered(t, &a);
 	}
 	CU_ASSERT(!throttle_failed(t, &a, 1000000).refuse);
-	free(t);
 }
 
 int main(void)
