@@ -31,7 +31,7 @@ struct housekeeping {
 	struct loop_event timer;
 	struct rounds rounds;
 	struct ledger *ledger;              /* NULL: it cannot be written */
-	struct refusal *refusal;
+	struct refusal refusal;
 	pid_t spared;                       /* see launcher_collect_orphans() */
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
@@ -157,7 +157,7 @@ static void on_round(void *arg)
 
 	cluster_reason(h->env->cluster, now_ms, reason, sizeof(reason));
 	tell_reason(h, reason);
-	refusal_update(h->refusal, reason[0] != '\0' ? reason : "no node of this host runs: ask another host", now_ms);
+	refusal_update(&h->refusal, reason[0] != '\0' ? reason : "no node of this host runs: ask another host", now_ms);
 	watch_directory(h);
 	watch_salvage(h);
 	rounds_tick(&h->rounds, h->env->cluster, &h->env->config, now_ms);
@@ -189,7 +189,8 @@ enum db_err housekeeping_create(struct housekeeping **out, struct supervisor_env
 		look_at_salvage(h, n, false);
 	}
 	loop_event_init(&h->timer, env->base, -1, EV_PERSIST, on_round, h);
-	return refusal_create(&h->refusal, env, em) == DB_OK ? loop_event_add(&h->timer, ROUND_MS, em) : em->err;
+	refusal_init(&h->refusal, env);
+	return loop_event_add(&h->timer, ROUND_MS, em);
 }
 
 void housekeeping_free(struct housekeeping *h)
@@ -199,7 +200,7 @@ void housekeeping_free(struct housekeeping *h)
 	loop_event_cancel(&h->timer);
 	housekeeping_note_positions(h, clock_mono_ms());
 	rounds_fini(&h->rounds);
-	refusal_free(h->refusal);
+	refusal_fini(&h->refusal);
 	ledger_free(h->ledger);
 	free(h);
 }

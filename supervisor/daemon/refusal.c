@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -23,30 +22,17 @@
 #include "common/api/answer.h"
 #include "common/http/libsql_errors.h"
 #include "console/assets.h"
-#include "supervisor/cluster/cluster.h"
-#include "supervisor/process/loop_event.h"
 
-struct client {
+struct refused_client {
 	struct refusal *owner;
 	struct bufferevent *bev;
 	SSL *ssl; /* the bufferevent's; NULL: without TLS */
 	bool answered;
 	bool ended; /* it sends nothing more */
-	LIST_ENTRY(client) entry;
+	LIST_ENTRY(refused_client) entry;
 };
 
-struct refusal {
-	struct supervisor_env *env;
-	struct loop_event accept_event;
-	struct tls_server *tls; /* while clients are refused */
-	LIST_HEAD(, client) clients;
-	unsigned count;
-	uint64_t absent_ms; /* since when no node accepts at the endpoint; 0: one does */
-	bool tls_tried;
-	char reason[CLUSTER_REASON_MAX];
-};
-
-static void client_free(struct client *c)
+static void client_free(struct refused_client *c)
 {
 	struct refusal *r = c->owner;
 
@@ -66,7 +52,7 @@ static bool wants_events(const char *head, size_t len)
 }
 
 /* The head lies at the beginning of the input, or what there is of it. */
-static void answer(struct client *c, size_t head_len)
+static void answer(struct refused_client *c, size_t head_len)
 {
 	const struct config_cors *cors = &c->owner->env->config.http.cors;
 	const char *head = (const char *)evbuffer_pullup(bufferevent_get_input(c->bev), (ev_ssize_t)head_len);
@@ -125,7 +111,7 @@ static size_t body_length(struct evbuffer *in, size_t header_len)
 /* Answers when the whole request has arrived: closing earlier would reset the connection, and the answer with it. */
 static void on_read(struct bufferevent *bev, void *arg)
 {
-	struct client *c = arg;
+	struct refused_client *c = arg;
 	struct evbuffer *in = bufferevent_get_input(bev);
 	struct evbuffer_ptr end = evbuffer_search(in, "\r\n\r\n", 4, NULL);
 	size_t have = evbuffer_get_length(in);
@@ -142,7 +128,7 @@ static void on_read(struct bufferevent *bev, void *arg)
 /* The answer was sent: closes our end, and waits a moment for the client to close its own. */
 static void on_written(struct bufferevent *bev, void *arg)
 {
-	struct client *c = arg;
+	struct refused_client *c = arg;
 
 	if (!c->answered)
 		return;
@@ -156,7 +142,7 @@ static void on_written(struct bufferevent *bev, void *arg)
 /* A client that has closed its sending side, or sends nothing more, may still wait for its answer. */
 static void on_end(struct bufferevent *bev, short what, void *arg)
 {
-	struct client *c = arg;
+	struct refused_client *c = arg;
 
 	if ((what & BEV_EVENT_CONNECTED) != 0)
 		return; /* of TLS */
@@ -166,7 +152,7 @@ static void on_end(struct bufferevent *bev, short what, void *arg)
 		client_free(c);
 }
 
-static struct bufferevent *open_client(struct client *c, int fd)
+static struct bufferevent *open_client(struct refused_client *c, int fd)
 {
 	struct event_base *base = c->owner->env->base;
 	struct bufferevent *bev;
@@ -185,7 +171,7 @@ static struct bufferevent *open_client(struct client *c, int fd)
 static void admit(struct refusal *r, int fd)
 {
 	const struct timeval limit = {REFUSAL_MS / 1000, REFUSAL_MS % 1000 * 1000};
-	struct client *c = calloc(1, sizeof(*c));
+	struct refused_client *c = calloc(1, sizeof(*c));
 
 	if (c != NULL) {
 		c->owner = r;
@@ -273,24 +259,16 @@ void refusal_update(struct refusal *r, const char *reason, uint64_t now_ms)
 		log_error("no memory to refuse a client");
 }
 
-enum db_err refusal_create(struct refusal **out, struct supervisor_env *env, struct errmsg *em)
+void refusal_init(struct refusal *r, struct supervisor_env *env)
 {
-	struct refusal *r = *out = calloc(1, sizeof(*r));
-
-	if (r == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for the endpoint");
-	r->env = env;
+	*r = (struct refusal){.env = env};
 	loop_event_init(&r->accept_event, env->base, env->endpoint_fd, EV_READ | EV_PERSIST, on_connection, r);
-	return DB_OK;
 }
 
-void refusal_free(struct refusal *r)
+void refusal_fini(struct refusal *r)
 {
-	if (r == NULL)
-		return;
 	while (!LIST_EMPTY(&r->clients))
 		client_free(LIST_FIRST(&r->clients));
 	loop_event_cancel(&r->accept_event);
 	tls_server_free(r->tls);
-	free(r);
 }

@@ -13,19 +13,32 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_REFUSAL_H
 #define GRIZZLY_SUPERVISOR_DAEMON_REFUSAL_H
 
+#include <sys/queue.h>
+
+#include "supervisor/cluster/cluster.h"
 #include "supervisor/env.h"
+#include "supervisor/process/loop_event.h"
 
 #define REFUSAL_CONNECTIONS_MAX 64
 #define REFUSAL_AFTER_MS        5000u
 #define REFUSAL_MS              2000
 #define REFUSAL_BYTES_MAX       (1u << 20) /* read of a request; the rest of a longer one is not awaited */
 
-struct refusal;
+/* Its members are private. */
+struct refusal {
+	struct supervisor_env *env;
+	struct loop_event accept_event;
+	struct tls_server *tls; /* while clients are refused */
+	LIST_HEAD(, refused_client) clients;
+	unsigned count;
+	uint64_t absent_ms; /* since when no node accepts at the endpoint; 0: one does */
+	bool tls_tried;
+	char reason[CLUSTER_REASON_MAX];
+};
 
-/* Does nothing until refusal_update(). DB_NOMEM. */
-enum db_err refusal_create(struct refusal **out, struct supervisor_env *env, struct errmsg *em);
+void refusal_init(struct refusal *r, struct supervisor_env *env); /* does nothing until refusal_update() */
 /* Call it a few times a second, with the reason that clients are told if they are refused. */
 void refusal_update(struct refusal *r, const char *reason, uint64_t now_ms);
-void refusal_free(struct refusal *r); /* NULL is fine */
+void refusal_fini(struct refusal *r);
 
 #endif
