@@ -59,12 +59,13 @@ static enum db_err write_next(int fd, struct archive_header *h, struct wal_curso
 	buf_put(copy, bytes, len);
 	if (copy->failed)
 		return errmsg_set(em, DB_NOMEM, "no memory to archive a record of %zu bytes", len);
-	err = wal_cursor_seek(cursor, UINT64_MAX, em);
-	if (err == DB_OK)
-		err = archive_header_add(h, copy->data, len, em);
+	wal_cursor_seek(cursor, UINT64_MAX);
+	err = archive_header_add(h, copy->data, len, em);
 	if (err == DB_OK)
 		err = append(fd, copy->data, len, name, em);
-	return err == DB_OK ? wal_cursor_seek(cursor, h->last_lsn + 1, em) : err;
+	if (err == DB_OK)
+		wal_cursor_seek(cursor, h->last_lsn + 1);
+	return err;
 }
 
 static enum db_err write_records(int fd, struct archive_header *h, struct wal_cursor *cursor, uint64_t last_lsn,

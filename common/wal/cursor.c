@@ -37,7 +37,8 @@ enum db_err wal_cursor_create(struct wal_cursor **out, struct wal *w, uint64_t n
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for a log cursor");
 	c->w = w;
-	return wal_cursor_seek(c, next_lsn, em);
+	wal_cursor_seek(c, next_lsn);
+	return DB_OK;
 }
 
 void wal_cursor_free(struct wal_cursor *c)
@@ -48,11 +49,10 @@ void wal_cursor_free(struct wal_cursor *c)
 	free(c);
 }
 
-enum db_err wal_cursor_seek(struct wal_cursor *c, uint64_t next_lsn, struct errmsg *em)
+void wal_cursor_seek(struct wal_cursor *c, uint64_t next_lsn)
 {
 	struct segment *s;
 
-	(void)em; /* a place outside the log is no error yet: wal_cursor_next() will say so */
 	pthread_mutex_lock(&c->w->lock);
 	c->next_lsn = next_lsn;
 	s = log_find(c->w, next_lsn);
@@ -60,7 +60,6 @@ enum db_err wal_cursor_seek(struct wal_cursor *c, uint64_t next_lsn, struct errm
 		s->pins++;
 	pthread_mutex_unlock(&c->w->lock);
 	take_pin(c, s);
-	return DB_OK;
 }
 
 uint64_t wal_cursor_held_lsn(struct wal_cursor *c)

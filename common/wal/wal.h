@@ -184,7 +184,8 @@ void wal_cursor_free(struct wal_cursor *c); /* NULL is fine; before wal_close() 
 /* The record at the cursor, which then moves on. DB_NOTFOUND: not appended yet. DB_GAP: trimmed away already.
  * DB_CORRUPT, DB_NOMEM: as wal_read(); the cursor stays. The record is valid until the next call on this cursor. */
 enum db_err wal_cursor_next(struct wal_cursor *c, struct wal_record *out, struct errmsg *em);
-enum db_err wal_cursor_seek(struct wal_cursor *c, uint64_t next_lsn, struct errmsg *em);
+/* A place outside the log is no error yet: wal_cursor_next() will say so. */
+void wal_cursor_seek(struct wal_cursor *c, uint64_t next_lsn);
 
 /* The oldest LSN that the cursor keeps from being trimmed; UINT64_MAX: none. On the cursor's thread. */
 uint64_t wal_cursor_held_lsn(struct wal_cursor *c);

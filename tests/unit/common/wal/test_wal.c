@@ -723,7 +723,7 @@ static void test_cursor_holds_its_segment_against_trimming(void)
 	CU_ASSERT_EQUAL(wal_record_decode(&again, r.payload - WAL_RECORD_HEADER_SIZE, 1 << 14, NULL), DB_OK);
 	UNIT_OK(wal_cursor_create(&late, w, 3, &em), &em);
 	CU_ASSERT_EQUAL(wal_cursor_next(late, &r, &em), DB_GAP);
-	UNIT_OK(wal_cursor_seek(late, 61, &em), &em);
+	wal_cursor_seek(late, 61);
 	CU_ASSERT_EQUAL(wal_cursor_next(late, &r, &em), DB_NOTFOUND);
 	for (lsn = 21; lsn <= 60; lsn++)
 		UNIT_OK(wal_cursor_next(c, &r, &em), &em);

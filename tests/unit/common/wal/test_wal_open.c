@@ -622,7 +622,7 @@ static void test_cursor_passes_old_segments_and_stops_at_damage(void)
 		UNIT_OK(wal_cursor_next(c, &r, &em), &em);
 	CU_ASSERT_EQUAL(wal_cursor_next(c, &r, &em), DB_CORRUPT);
 	CU_ASSERT_EQUAL(wal_cursor_next(c, &r, &em), DB_CORRUPT); /* it stays there */
-	UNIT_OK(wal_cursor_seek(c, 46, &em), &em);
+	wal_cursor_seek(c, 46);
 	for (lsn = 46; lsn <= RECORDS; lsn++)
 		UNIT_OK(wal_cursor_next(c, &r, &em), &em);
 	wal_cursor_free(c);
