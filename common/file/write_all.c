@@ -27,3 +27,17 @@ bool write_all(int fd, const void *bytes, size_t len)
 {
 	return write_all_at(fd, bytes, len, FILE_POSITION);
 }
+
+bool read_all_at(int fd, void *out, size_t len, off_t offset)
+{
+	for (size_t done = 0; done < len;) {
+		ssize_t n = TEMP_FAILURE_RETRY(pread(fd, (char *)out + done, len - done, offset + (off_t)done));
+
+		if (n == 0)
+			errno = EIO;
+		if (n <= 0)
+			return false;
+		done += (size_t)n;
+	}
+	return true;
+}

@@ -17,6 +17,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "common/file/write_all.h"
 #include "common/store/checksum.h"
 
 #define MAP_BYTES_MIN ((size_t)1 << 30)
@@ -101,7 +102,6 @@ enum db_err base_file_check(struct base_file *b, uint32_t size_pages, struct err
 {
 	uint8_t header[100];
 	struct stat st;
-	ssize_t n;
 
 	if (fstat(b->fd, &st) != 0)
 		return errmsg_errno(em, errno, "cannot stat \"%s\"", b->path);
@@ -110,9 +110,8 @@ enum db_err base_file_check(struct base_file *b, uint32_t size_pages, struct err
 				  (long long)st.st_size, size_pages);
 	if (size_pages == 0)
 		return DB_OK;
-	n = pread(b->fd, header, sizeof(header), 0);
-	if (n != (ssize_t)sizeof(header))
-		return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read \"%s\"", b->path);
+	if (!read_all_at(b->fd, header, sizeof(header), 0))
+		return errmsg_errno(em, errno, "cannot read \"%s\"", b->path);
 	if (memcmp(header, "SQLite format 3", 16) != 0)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not a SQLite database", b->path);
 	if ((header[16] << 8 | header[17]) != WAL_PAGE_SIZE)

@@ -54,22 +54,6 @@ static enum db_err grow_memory(struct scratch *s, size_t need, struct errmsg *em
 	return DB_OK;
 }
 
-static enum db_err read_at(struct scratch *s, uint8_t *out, size_t len, uint64_t at, struct errmsg *em)
-{
-	size_t done = 0;
-
-	while (done < len) {
-		ssize_t n = pread(s->fd, out + done, len - done, (off_t)(at + done));
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read a scratch file in \"%s\"", s->dir);
-		done += (size_t)n;
-	}
-	return DB_OK;
-}
-
 /* A read never flushes the window: on a full disk, SQLite would report that failure as an I/O error. */
 enum db_err scratch_read(struct scratch *s, void *out, size_t len, uint64_t at, size_t *got, struct errmsg *em)
 {
@@ -82,7 +66,9 @@ enum db_err scratch_read(struct scratch *s, void *out, size_t len, uint64_t at, 
 		from_file = s->window_start - at < *got ? (size_t)(s->window_start - at) : *got;
 	if (from_file < *got)
 		memcpy(p + from_file, s->memory + (at + from_file - s->window_start), *got - from_file);
-	return read_at(s, p, from_file, at, em);
+	if (!read_all_at(s->fd, p, from_file, (off_t)at))
+		return errmsg_errno(em, errno, "cannot read a scratch file in \"%s\"", s->dir);
+	return DB_OK;
 }
 
 /* Memory is no longer enough: everything held so far goes to a new file. */

@@ -41,18 +41,8 @@ static const char *const companions[] = {"-journal", "-wal"};
 
 static enum db_err read_pages(int fd, uint8_t *pages, uint32_t first_pgno, uint32_t count, struct errmsg *em)
 {
-	size_t want = (size_t)count * WAL_PAGE_SIZE, done = 0;
-	ssize_t n;
-
-	while (done < want) {
-		n = pread(fd, pages + done, want - done, (off_t)(first_pgno - 1) * WAL_PAGE_SIZE + (off_t)done);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read page %" PRIu32 " of the database",
-					    first_pgno);
-		done += (size_t)n;
-	}
+	if (!read_all_at(fd, pages, (size_t)count * WAL_PAGE_SIZE, (off_t)(first_pgno - 1) * WAL_PAGE_SIZE))
+		return errmsg_errno(em, errno, "cannot read page %" PRIu32 " of the database", first_pgno);
 	return DB_OK;
 }
 
