@@ -19,7 +19,8 @@ static uint32_t pages_added(uint32_t low, uint32_t high)
 	return high - low - (low < LOCK_BYTE_PGNO && LOCK_BYTE_PGNO <= high);
 }
 
-enum db_err store_check_record(const struct wal_record *r, uint32_t size_pages, struct errmsg *em)
+/* What a record must fulfil beside its own checksum to be put on a database of size_pages. */
+static enum db_err check_record(const struct wal_record *r, uint32_t size_pages, struct errmsg *em)
 {
 	uint32_t i, added = 0, pgno;
 
@@ -172,30 +173,26 @@ static enum db_err refuse(struct store *s, uint64_t lsn, struct errmsg *em)
 			      : "it checks these first");
 }
 
-/* Pinned. */
-static enum db_err apply_record(struct store *s, uint64_t lsn, struct errmsg *em)
+enum db_err store_index_record(struct store *s, uint64_t lsn, bool is_recovery, struct errmsg *em)
 {
 	struct wal_record r;
 	struct change *c;
-	enum db_err err;
+	enum db_err err = wal_read(s->wal, lsn, &r, em);
 
-	err = wal_read(s->wal, lsn, &r, em);
 	if (err == DB_OK)
-		err = store_check_record(&r, s->applied.db_size_pages, em);
+		err = check_record(&r, s->applied.db_size_pages, em);
 	if (err != DB_OK)
 		return err;
 	c = change_create(s, &r);
 	err =
 	    c == NULL ? errmsg_set(em, DB_NOMEM, "no memory to apply record %" PRIu64, lsn) : change_read(s, c, &r, em);
-	if (err == DB_OK && !fits(s, c, &r))
+	if (err == DB_OK && !is_recovery && !fits(s, c, &r))
 		err = refuse(s, lsn, em);
-	if (err != DB_OK) {
+	if (err == DB_OK)
+		change_index(s, c, &r);
+	else
 		change_free(s, c);
-		return err;
-	}
-	change_index(s, c, &r);
-	s->writer_cache_stale = true;
-	return DB_OK;
+	return err;
 }
 
 enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em)
@@ -207,8 +204,8 @@ enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "record %" PRIu64 " cannot be applied, the log ends at %" PRIu64, lsn,
 				  store_tip_lsn(s));
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
-	while (err == DB_OK && s->applied.pos.lsn < lsn)
-		err = apply_record(s, s->applied.pos.lsn + 1, em);
+	while (s->applied.pos.lsn < lsn && (err = store_index_record(s, s->applied.pos.lsn + 1, false, em)) == DB_OK)
+		s->writer_cache_stale = true;
 	snapshots_unpin(s->owner_pin);
 	if (err != DB_OK && store_cut(s, s->applied.pos.lsn, &cut) != DB_OK)
 		log_error("store: %s", cut.text);
