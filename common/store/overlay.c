@@ -229,12 +229,7 @@ void overlay_swap(struct overlay *a, struct overlay *b)
 	*b = was_a;
 }
 
-uint8_t *overlay_edit(struct overlay *o, uint32_t pgno)
-{
-	return (uint8_t *)(uintptr_t)overlay_find(o, pgno);
-}
-
-const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno)
+uint8_t *overlay_find(const struct overlay *o, uint32_t pgno)
 {
 	const struct overlay_slot *slot;
 

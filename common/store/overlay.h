@@ -55,8 +55,7 @@ void overlay_truncate(struct overlay *o, uint32_t size_pages); /* <= its size; a
 void overlay_renumber(struct overlay *o, uint32_t (*new_pgno)(const void *arg, uint32_t pgno), const void *arg);
 void overlay_swap(struct overlay *a, struct overlay *b);
 
-uint8_t *overlay_edit(struct overlay *o, uint32_t pgno);             /* NULL: not written */
-const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno); /* NULL: not written */
+uint8_t *overlay_find(const struct overlay *o, uint32_t pgno);       /* NULL: not written */
 uint8_t *overlay_image(const struct overlay *o, uint32_t i);         /* i < page_count */
 
 #endif

@@ -63,7 +63,7 @@ bool pgno_set_add(struct pgno_set *set, uint32_t pgno)
 	return true;
 }
 
-static int by_number(const void *a, const void *b)
+int pgno_compare(const void *a, const void *b)
 {
 	const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
 
@@ -73,12 +73,12 @@ static int by_number(const void *a, const void *b)
 void pgno_set_sort(struct pgno_set *set)
 {
 	if (set->count > 1)
-		qsort(set->pages, set->count, sizeof(*set->pages), by_number);
+		qsort(set->pages, set->count, sizeof(*set->pages), pgno_compare);
 }
 
 size_t pgno_set_rank(const struct pgno_set *set, uint32_t pgno)
 {
-	const uint32_t *member = bsearch(&pgno, set->pages, set->count, sizeof(*set->pages), by_number);
+	const uint32_t *member = bsearch(&pgno, set->pages, set->count, sizeof(*set->pages), pgno_compare);
 
 	assert(member != NULL);
 	return (size_t)(member - set->pages);

@@ -7,6 +7,7 @@
 
 #include "common/base/array.h"
 #include "common/store/checksum.h"
+#include "common/store/pgno_set.h"
 #include "common/wal/page_delta.h"
 
 bool ready_deltas_add(struct ready_deltas *d, uint32_t pgno, const uint8_t *old, const uint8_t *page)
@@ -29,17 +30,11 @@ bool ready_deltas_add(struct ready_deltas *d, uint32_t pgno, const uint8_t *old,
 	return true;
 }
 
-static int by_pgno(const void *pgno, const void *item)
-{
-	const uint32_t x = *(const uint32_t *)pgno, y = ((const struct ready_delta *)item)->pgno;
-
-	return x < y ? -1 : x > y;
-}
-
 bool ready_deltas_take(struct ready_deltas *d, uint32_t pgno, uint64_t old_hash, const uint8_t *page,
 		       struct ready_delta *out)
 {
-	struct ready_delta *item = d->count > 0 ? bsearch(&pgno, d->items, d->count, sizeof(*d->items), by_pgno) : NULL;
+	struct ready_delta *item =
+	    d->count > 0 ? bsearch(&pgno, d->items, d->count, sizeof(*d->items), pgno_compare) : NULL;
 
 	if (item == NULL || item->image == NULL || item->old_hash != old_hash ||
 	    memcmp(item->image, page, WAL_PAGE_SIZE) != 0)

@@ -13,7 +13,7 @@ static uint32_t cookie_distance(const struct staging *st, const uint8_t *first)
 /* (2). Returns the cookie's distance afterwards, which is 0 if the schema is the tip's. */
 static uint32_t skip_used_cookies(struct staging *st, struct overlay *writer)
 {
-	uint8_t *first = overlay_edit(writer, 1);
+	uint8_t *first = overlay_find(writer, 1);
 
 	if (first == NULL || cookie_distance(st, first) == 0)
 		return 0;

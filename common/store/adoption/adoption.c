@@ -72,7 +72,7 @@ static uint8_t *edit_after(void *arg, uint32_t pgno)
 {
 	struct adoption *a = arg;
 
-	return overlay_edit(&a->pages, pgno);
+	return overlay_find(&a->pages, pgno);
 }
 
 static const uint8_t *read_after(void *arg, uint32_t pgno)
