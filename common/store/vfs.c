@@ -134,7 +134,6 @@ static const sqlite3_io_methods scratch_methods = {
     .xUnlock = vfs_file_no_op,
     .xCheckReservedLock = vfs_file_check_lock,
     .xFileControl = scratch_file_control,
-    .xSectorSize = vfs_file_sector_size,
     .xDeviceCharacteristics = scratch_file_characteristics,
 };
 
@@ -214,11 +213,6 @@ static int vfs_current_time_ms(sqlite3_vfs *methods, sqlite3_int64 *julian_ms)
 	return SQLITE_OK;
 }
 
-static int vfs_last_error(sqlite3_vfs *, int, char *)
-{
-	return 0;
-}
-
 enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 {
 	struct vfs *v = calloc(1, sizeof(*v));
@@ -250,7 +244,6 @@ enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 	    .xRandomness = v->os->xRandomness,
 	    .xSleep = v->os->xSleep,
 	    .xCurrentTime = v->os->xCurrentTime,
-	    .xGetLastError = vfs_last_error,
 	    .xCurrentTimeInt64 = vfs_current_time_ms,
 	};
 	pthread_mutex_init(&v->connect_lock, NULL);

@@ -79,7 +79,6 @@ enum db_err vfs_connect(struct vfs *v, enum db_kind kind, const struct snapshot 
 /* Methods that scratch files share with the database. They need no sync, and no lock, because each has one user. */
 int vfs_file_no_op(sqlite3_file *file, int flags);
 int vfs_file_check_lock(sqlite3_file *file, int *locked);
-int vfs_file_sector_size(sqlite3_file *file);
 
 /* SQLite's xOpen for the main database. pMethods is NULL when it fails. */
 int db_file_open(struct db_file *f, struct store *s, enum db_kind kind);

@@ -450,11 +450,6 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 	}
 }
 
-int vfs_file_sector_size(sqlite3_file *)
-{
-	return WAL_PAGE_SIZE;
-}
-
 static int db_characteristics(sqlite3_file *)
 {
 	return SQLITE_IOCAP_ATOMIC | SQLITE_IOCAP_SAFE_APPEND | SQLITE_IOCAP_SEQUENTIAL |
@@ -516,7 +511,6 @@ static const sqlite3_io_methods db_methods = {
     .xUnlock = db_unlock,
     .xCheckReservedLock = vfs_file_check_lock,
     .xFileControl = db_file_control,
-    .xSectorSize = vfs_file_sector_size,
     .xDeviceCharacteristics = db_characteristics,
     .xFetch = db_fetch,
     .xUnfetch = db_unfetch,
