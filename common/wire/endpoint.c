@@ -87,14 +87,6 @@ bool endpoint_release_space(const char *path)
 	return strncmp(path, "run/", strlen("run/")) == 0 && reserve_release(AT_FDCWD, ".");
 }
 
-int endpoint_bind(int fd, const struct sockaddr *at, socklen_t len)
-{
-	while (bind(fd, at, len) != 0)
-		if (at->sa_family != AF_UNIX || !endpoint_release_space(((const struct sockaddr_un *)at)->sun_path))
-			return -1;
-	return 0;
-}
-
 enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name, struct errmsg *em)
 {
 	int rc;
@@ -108,8 +100,10 @@ enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name,
 		rc = fchmod(*fd, 0600); /* the file gets the mode of the socket */
 	else
 		rc = bind_set_options(*fd, e->at.ss_family);
-	if (rc == 0)
-		rc = endpoint_bind(*fd, (const struct sockaddr *)&e->at, e->len);
+	while (rc == 0 && bind(*fd, (const struct sockaddr *)&e->at, e->len) != 0)
+		if (e->at.ss_family != AF_UNIX ||
+		    !endpoint_release_space(((const struct sockaddr_un *)&e->at)->sun_path))
+			rc = -1;
 	if (rc == 0)
 		rc = listen(*fd, LISTEN_QUEUE);
 	if (rc == 0)

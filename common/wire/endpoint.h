@@ -37,6 +37,5 @@ enum db_err endpoint_probe(const struct endpoint *e, unsigned timeout_ms, struct
 
 /* reserve_release() (common/file/reserve.h) for a socket's file, without which a node cannot start on a full disk. */
 bool endpoint_release_space(const char *path);
-int endpoint_bind(int fd, const struct sockaddr *at, socklen_t len); /* bind(), repeated while that releases space */
 
 #endif

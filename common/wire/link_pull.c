@@ -338,20 +338,13 @@ static enum db_err door_open(struct pull_door *door, const char *url, struct err
 {
 	struct endpoint e;
 	enum db_err err;
-	char *colon;
 
-	if (strlen(url) + strlen("65535") >= LINK_URL_MAX) /* it may grow by its port */
+	if (strlen(url) >= LINK_URL_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", url);
 	memcpy(door->url, url, strlen(url) + 1);
 	door->ipc = link_url_is_ipc(url);
 	err = endpoint_of_url(&e, url, true, em);
-	if (err == DB_OK)
-		err = endpoint_listen(&door->fd, &e, door->url, em);
-	if (err == DB_OK && !door->ipc) {
-		colon = strrchr(door->url, ':');
-		snprintf(colon + 1, LINK_URL_MAX - (size_t)(colon + 1 - door->url), "%u", endpoint_port(door->fd));
-	}
-	return err;
+	return err == DB_OK ? endpoint_listen(&door->fd, &e, door->url, em) : err;
 }
 
 static void door_close(struct pull_door *door)
