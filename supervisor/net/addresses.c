@@ -26,70 +26,40 @@
 
 enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], unsigned *port, struct errmsg *em)
 {
-	const char *colon = strrchr(text, ':');
-	size_t len = colon == NULL ? 0 : (size_t)(colon - text);
+	const char *digits = bind_split(host, ADDRESSES_NAME_MAX, text);
 	uint64_t v;
 
-	if (len == 0 || len >= ADDRESSES_NAME_MAX || strlen(colon + 1) > 5 || !integer_parse(colon + 1, 1, 65535, &v))
+	if (digits == NULL || strlen(digits) > 5 || !integer_parse(digits, 1, 65535, &v))
 		return errmsg_set(em, DB_INVALID, "\"%.100s\" is not an address like host:port", text);
-	if (text[0] == '[' && text[len - 1] == ']') {
-		text++;
-		len -= 2;
-	} else if (memchr(text, ':', len) != NULL) {
+	if (strchr(host, ':') != NULL && (text[0] != '[' || digits[-2] != ']'))
 		return errmsg_set(em, DB_INVALID, "\"%.100s\": an IPv6 address needs brackets, like [::1]:8080", text);
-	}
-	memcpy(host, text, len);
-	host[len] = '\0';
 	*port = (unsigned)v;
 	return DB_OK;
 }
 
-struct address {
-	int family;
-	union {
-		struct in_addr v4;
-		struct in6_addr v6;
-	} u;
-};
-
-static bool parse_numeric(const char *host, struct address *out)
+bool addresses_normalize_ip(char out[INET6_ADDRSTRLEN], const char *host)
 {
-	memset(out, 0, sizeof(*out));
-	if (inet_pton(AF_INET, host, &out->u.v4) == 1)
-		out->family = AF_INET;
-	else if (inet_pton(AF_INET6, host, &out->u.v6) == 1)
-		out->family = AF_INET6;
-	return out->family != 0;
+	const int family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET;
+	struct in6_addr address;
+
+	return inet_pton(family, host, &address) == 1 && inet_ntop(family, &address, out, INET6_ADDRSTRLEN) != NULL;
 }
 
-static bool is_loopback(const struct address *a)
-{
-	if (a->family == AF_INET)
-		return ntohl(a->u.v4.s_addr) >> 24 == 127;
-	return IN6_IS_ADDR_LOOPBACK(&a->u.v6);
-}
-
-static bool is_wildcard(const struct address *a)
-{
-	return a->family == AF_INET ? a->u.v4.s_addr == htonl(INADDR_ANY) : IN6_IS_ADDR_UNSPECIFIED(&a->u.v6);
-}
-
-static bool is_of_interface(const struct address *a)
+/* ip is normalized. */
+static bool is_of_interface(const char *ip)
 {
 	struct ifaddrs *list = NULL;
-	struct ifaddrs *i;
+	char own[NI_MAXHOST];
 	bool found = false;
 
 	if (getifaddrs(&list) != 0)
 		return false;
-	for (i = list; i != NULL && !found; i = i->ifa_next) {
-		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != a->family)
+	for (const struct ifaddrs *i = list; i != NULL && !found; i = i->ifa_next) {
+		if (i->ifa_addr == NULL || getnameinfo(i->ifa_addr, sizeof(struct sockaddr_in6), own, sizeof(own), NULL,
+						       0, NI_NUMERICHOST) != 0)
 			continue;
-		if (a->family == AF_INET)
-			found = ((struct sockaddr_in *)(void *)i->ifa_addr)->sin_addr.s_addr == a->u.v4.s_addr;
-		else
-			found = memcmp(&((struct sockaddr_in6 *)(void *)i->ifa_addr)->sin6_addr, &a->u.v6,
-				       sizeof(a->u.v6)) == 0;
+		own[strcspn(own, "%")] = '\0'; /* A link-local address names its interface. */
+		found = strcmp(own, ip) == 0;
 	}
 	freeifaddrs(list);
 	return found;
@@ -114,12 +84,12 @@ enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_
 
 bool addresses_is_own_endpoint(const struct cluster_config *config, const char *host, unsigned port)
 {
-	struct address a;
+	char ip[INET6_ADDRSTRLEN];
 
 	if (strcmp(host, config->name) == 0)
 		return true;
-	return port == config->http_port && parse_numeric(host, &a) &&
-	       (bind_is_wildcard(config->bind) ? is_of_interface(&a) : strcmp(host, config->bind) == 0);
+	return port == config->http_port && addresses_normalize_ip(ip, host) &&
+	       (bind_is_wildcard(config->bind) ? is_of_interface(ip) : strcmp(host, config->bind) == 0);
 }
 
 bool addresses_is_reachable(const char *host)
@@ -129,9 +99,10 @@ bool addresses_is_reachable(const char *host)
 
 bool addresses_names_one_host(const char *host)
 {
-	struct address a;
+	char ip[INET6_ADDRSTRLEN];
 
-	return parse_numeric(host, &a) ? !is_wildcard(&a) && addresses_is_reachable(host) : members_host_is_name(host);
+	return addresses_normalize_ip(ip, host) ? !bind_is_wildcard(ip) && addresses_is_reachable(host)
+						: members_host_is_name(host);
 }
 
 uint16_t addresses_endpoint_port(const struct members *m, const char *host)
@@ -175,18 +146,19 @@ static const char *bound_address(const struct addresses *a)
 }
 
 /* Whether an address other than "bind" leads to the nodes of this host, or is commonly written for it. */
-static bool means_this_host(const struct address *given, const struct place *at, const struct addresses *a)
+static bool means_this_host(const struct place *at, const struct addresses *a)
 {
-	struct address bound;
+	const bool is_loopback = bind_is_loopback(at->host);
+	char bound[INET6_ADDRSTRLEN];
 
 	if (addresses_endpoint_port(a->members, at->host) != 0)
 		return false;
-	if (parse_numeric(bound_address(a), &bound) && is_wildcard(&bound))
-		return is_loopback(given) || is_of_interface(given);
+	if (addresses_normalize_ip(bound, bound_address(a)) && bind_is_wildcard(bound))
+		return is_loopback || is_of_interface(at->host);
 	if (bind_is_loopback(bound_address(a)))
-		return is_loopback(given) && !has_supervisor(at);
-	return is_loopback(given) && (!addresses_names_one_host(at->host) ||
-				      standard_node(a->config->http_port, at->port) != 0 || !has_supervisor(at));
+		return is_loopback && !has_supervisor(at);
+	return is_loopback && (!addresses_names_one_host(at->host) ||
+			       standard_node(a->config->http_port, at->port) != 0 || !has_supervisor(at));
 }
 
 static enum db_err refuse_host(const char *host, struct errmsg *em)
@@ -198,8 +170,7 @@ static enum db_err refuse_host(const char *host, struct errmsg *em)
 
 static enum db_err read_literally(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)
 {
-	char host[ADDRESSES_NAME_MAX];
-	struct address given;
+	char host[ADDRESSES_NAME_MAX], ip[INET6_ADDRSTRLEN];
 	enum db_err err = addresses_split(text, host, &at->port, em);
 
 	if (err != DB_OK)
@@ -211,10 +182,10 @@ static enum db_err read_literally(struct place *at, const char *text, const stru
 		at->own = strcmp(at->host, a->host) == 0;
 	} else if (strcasecmp(host, a->config->bind) == 0 || strcmp(at->host, a->host) == 0 || is_own_name(host)) {
 		at->own = true;
-	} else if (parse_numeric(host, &given) && !is_wildcard(&given)) {
-		inet_ntop(given.family, &given.u, at->host, sizeof(at->host));
-		at->loopback = is_loopback(&given) && strcmp(at->host, a->host) != 0;
-		at->own = strcmp(at->host, a->host) == 0 || means_this_host(&given, at, a);
+	} else if (addresses_normalize_ip(ip, host) && !bind_is_wildcard(ip)) {
+		snprintf(at->host, sizeof(at->host), "%s", ip);
+		at->loopback = bind_is_loopback(ip) && strcmp(at->host, a->host) != 0;
+		at->own = strcmp(at->host, a->host) == 0 || means_this_host(at, a);
 	} else if (members_host_is_name(at->host)) {
 		at->own = false;
 	} else {
@@ -333,12 +304,12 @@ static enum db_err check_ports(const struct members_entry *e, const struct membe
 /* Other hosts must be able to reach this one by the address that it binds. */
 static enum db_err check_reachable(const struct place *at, const struct addresses *a, struct errmsg *em)
 {
-	struct address own, other;
+	char own[INET6_ADDRSTRLEN];
 
 	if (a->config->name[0] != '\0' || members_host_is_name(at->host))
 		return DB_OK; /* the invitation checks the address at which it finds the host */
-	if (parse_numeric(a->host, &own) && parse_numeric(at->host, &other) && !is_wildcard(&own) &&
-	    is_loopback(&own) == is_loopback(&other))
+	if (addresses_normalize_ip(own, a->host) && bind_is_address(at->host) && !bind_is_wildcard(own) &&
+	    bind_is_loopback(own) == bind_is_loopback(at->host))
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "%s is not an address of this host, and another host cannot reach this one at %s: set "

@@ -14,6 +14,8 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
 #define GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
 
+#include <netinet/in.h>
+
 #include "common/config/members.h"
 
 #define ADDRESSES_NAME_MAX 256
@@ -28,6 +30,8 @@ struct addresses {
 
 /* "host:port", an IPv6 host in brackets. DB_INVALID. */
 enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], unsigned *port, struct errmsg *em);
+/* Gives every IP address one spelling. False: host is none, and out is unchanged. out may be host. */
+bool addresses_normalize_ip(char out[INET6_ADDRSTRLEN], const char *host);
 /* The "name", or else the IP address of "bind": by that the members identify this host. */
 enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em);
 /* Whether host and port lead to the endpoint of this host, which has a name. Asks no name server. */

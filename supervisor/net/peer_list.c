@@ -1,7 +1,6 @@
 /* peer_list.c - see peer_list.h. */
 #include "supervisor/net/peer_list.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,17 +19,13 @@
 /* Gives every host one spelling. False: host is neither a name nor the address of one machine. */
 static bool normalize(char host[MEMBERS_HOST_MAX])
 {
-	int family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET;
-	struct in6_addr address = {0};
 	char *p;
 
 	for (p = host; *p != '\0'; p++)
 		*p = (char)tolower((unsigned char)*p);
 	if (strcmp(host, "localhost") == 0)
 		snprintf(host, MEMBERS_HOST_MAX, "127.0.0.1");
-	if (inet_pton(family, host, &address) != 1)
-		return members_host_is_name(host);
-	return !IN6_IS_ADDR_UNSPECIFIED(&address) && inet_ntop(family, &address, host, MEMBERS_HOST_MAX) != NULL;
+	return addresses_normalize_ip(host, host) ? !bind_is_wildcard(host) : members_host_is_name(host);
 }
 
 static bool parse_entry(struct members_entry *e, const char *text, size_t len)
