@@ -18,6 +18,7 @@
  * it should have, and stays a damaged page. No other node is asked, because they may have overwritten that version, and
  * the waits would keep the scrubber from fetching the newer one.
  */
+#include "common/store/pgno_set.h"
 #include "common/store/store_internal.h"
 
 #include <assert.h>
@@ -33,12 +34,6 @@
 #include "common/file/space.h"
 #include "common/wal/file.h"
 
-struct page_version {
-	uint32_t pgno;
-	uint64_t lsn;
-	const struct version *v;
-};
-
 struct checkpoint {
 	struct store *s;
 	uint64_t target_lsn;
@@ -48,15 +43,6 @@ struct checkpoint {
 	size_t write_count;
 	bool *sum_blocks; /* of main.sums, for sums_save() */
 };
-
-static int by_pgno_newest_first(const void *a, const void *b)
-{
-	const struct page_version *x = a, *y = b;
-
-	if (x->pgno != y->pgno)
-		return x->pgno < y->pgno ? -1 : 1;
-	return x->lsn > y->lsn ? -1 : x->lsn < y->lsn;
-}
 
 /* Walks without the lock: the links up to a visible record were set before it became visible. */
 static void find_changes(struct checkpoint *cp)
@@ -81,31 +67,21 @@ static void add_write(struct checkpoint *cp, const struct version *v)
 /* The newest version up to the target of every page that has one and still exists then. */
 static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 {
-	struct page_version *versions;
-	const struct change *c;
-	size_t count = 0, n = 0, i;
-	uint32_t k;
+	const uint32_t size_pages = cp->target->after.db_size_pages;
+	struct pgno_set changed = {0};
+	bool ok = true;
 
-	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
-		count += c->version_count;
-	versions = malloc((count + 1) * sizeof(*versions));
-	cp->writes = malloc((count + 1) * sizeof(*cp->writes));
-	cp->sum_blocks = calloc(cp->target->after.db_size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
-	if (versions == NULL || cp->writes == NULL || cp->sum_blocks == NULL) {
-		free(versions);
-		return errmsg_set(em, DB_NOMEM, "no memory for a checkpoint of %zu pages", count);
-	}
-	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
-		for (k = 0; k < c->version_count; k++)
-			versions[n++] = (struct page_version){
-			    .pgno = c->versions[k].pgno, .lsn = c->after.pos.lsn, .v = &c->versions[k]};
-	qsort(versions, n, sizeof(*versions), by_pgno_newest_first);
-	for (i = 0; i < n; i++)
-		if ((i == 0 || versions[i].pgno != versions[i - 1].pgno) &&
-		    versions[i].pgno <= cp->target->after.db_size_pages)
-			add_write(cp, versions[i].v);
-	free(versions);
-	return DB_OK;
+	for (const struct change *c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
+		for (uint32_t i = 0; i < c->version_count && ok; i++)
+			ok = c->versions[i].pgno > size_pages || pgno_set_add(&changed, c->versions[i].pgno);
+	pgno_set_sort(&changed);
+	cp->writes = malloc((changed.count + 1) * sizeof(*cp->writes));
+	cp->sum_blocks = calloc(size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
+	ok = ok && cp->writes != NULL && cp->sum_blocks != NULL;
+	for (size_t i = 0; i < changed.count && ok; i++)
+		add_write(cp, page_index_find(cp->s->index, changed.pages[i], cp->target_lsn));
+	pgno_set_fini(&changed);
+	return ok ? DB_OK : errmsg_set(em, DB_NOMEM, "no memory for a checkpoint");
 }
 
 /* Takes all the space or none. Otherwise the nodes on one disk could each take a part, and none could finish and trim its
