@@ -1,6 +1,7 @@
 /* salvage_diff.c - see salvage_diff.h. */
 #include "replica/salvage/salvage_diff.h"
 
+#include <math.h>
 #include <stdbool.h>
 #include <string.h>
 
@@ -116,28 +117,12 @@ static enum db_err put_change(struct run *r, const char *table, const struct row
 
 /* ---- rows */
 
+/* A change from 0.0 to -0.0 counts, too. */
 static bool values_equal(sqlite3_stmt *a, int i, sqlite3_stmt *b, int k)
 {
-	int type = sqlite3_column_type(a, i);
-	const void *left, *right;
-	double x, y;
-	int len;
-
-	if (type != sqlite3_column_type(b, k))
-		return false;
-	if (type == SQLITE_INTEGER)
-		return sqlite3_column_int64(a, i) == sqlite3_column_int64(b, k);
-	if (type == SQLITE_FLOAT) {
-		x = sqlite3_column_double(a, i);
-		y = sqlite3_column_double(b, k);
-		return memcmp(&x, &y, sizeof(x)) == 0;
-	}
-	if (type == SQLITE_NULL)
-		return true;
-	left = sqlite3_column_blob(a, i);
-	right = sqlite3_column_blob(b, k);
-	len = sqlite3_column_bytes(a, i);
-	return len == sqlite3_column_bytes(b, k) && (len == 0 || memcmp(left, right, (size_t)len) == 0);
+	return sql_values_equal(sqlite3_column_value(a, i), sqlite3_column_value(b, k)) &&
+	       (sqlite3_column_type(a, i) != SQLITE_FLOAT ||
+		!signbit(sqlite3_column_double(a, i)) == !signbit(sqlite3_column_double(b, k)));
 }
 
 /* The column of that name, or -1. It is usually the one at `likely`. */
