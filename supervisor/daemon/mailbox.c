@@ -1,66 +1,43 @@
-/* mailbox.c - see mailbox.h. lock guards the list alone and is held for a few instructions. */
-#include "supervisor/net/mailbox.h"
+/* mailbox.c - see mailbox.h. */
+#include "supervisor/daemon/mailbox.h"
 
-#include <errno.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "common/base/wake.h"
+#include "common/base/container.h"
 
-static void on_mail(void *arg)
+static void on_mail(void *inbox)
 {
-	struct mailbox *m = arg;
-	struct mail_list list = STAILQ_HEAD_INITIALIZER(list);
-	struct mail *mail;
-
-	wake_clear(m->fd); /* before the list is taken: a post in between wakes again */
-	pthread_mutex_lock(&m->lock);
-	STAILQ_CONCAT(&list, &m->list);
-	pthread_mutex_unlock(&m->lock);
-	while ((mail = STAILQ_FIRST(&list)) != NULL) {
-		STAILQ_REMOVE_HEAD(&list, entry);
-		m->deliver(m->arg, mail);
-		free(mail);
-	}
+	http_inbox_run(inbox);
 }
 
 enum db_err mailbox_init(struct mailbox *m, const struct supervisor_env *env,
 			 void (*deliver)(void *, const struct mail *), void *arg, struct errmsg *em)
 {
-	*m = (struct mailbox){env->config.cluster_id, deliver, arg, PTHREAD_MUTEX_INITIALIZER, .fd = wake_create()};
-	STAILQ_INIT(&m->list);
-	if (m->fd < 0)
-		return errmsg_errno(em, errno, "cannot create an eventfd");
-	loop_event_init(&m->event, env->base, m->fd, EV_READ | EV_PERSIST, on_mail, m);
+	*m = (struct mailbox){.cluster_id = env->config.cluster_id, .deliver = deliver, .arg = arg};
+	if (http_inbox_init(&m->inbox, em) != DB_OK)
+		return em->err;
+	loop_event_init(&m->event, env->base, m->inbox.fd, EV_READ | EV_PERSIST, on_mail, &m->inbox);
 	return loop_event_add(&m->event, 0, em);
 }
 
 void mailbox_fini(struct mailbox *m)
 {
-	struct mail *mail;
-
 	loop_event_cancel(&m->event);
-	while ((mail = STAILQ_FIRST(&m->list)) != NULL) {
-		STAILQ_REMOVE_HEAD(&m->list, entry);
-		free(mail);
-	}
-	if (m->fd >= 0)
-		close(m->fd);
-	pthread_mutex_destroy(&m->lock);
+	if (m->inbox.fd < 0)
+		return;
+	m->deliver = NULL;
+	http_inbox_run(&m->inbox);
+	http_inbox_fini(&m->inbox);
 }
 
-static void post(struct mailbox *m, struct mail *mail)
+static void open_mail(struct http_task *task)
 {
-	bool was_empty;
+	struct mail *mail = CONTAINER_OF(task, struct mail, task);
 
-	pthread_mutex_lock(&m->lock);
-	was_empty = STAILQ_EMPTY(&m->list);
-	STAILQ_INSERT_TAIL(&m->list, mail, entry);
-	pthread_mutex_unlock(&m->lock);
-	if (was_empty)
-		wake_up(m->fd);
+	if (mail->owner->deliver != NULL)
+		mail->owner->deliver(mail->owner->arg, mail);
+	free(mail);
 }
 
 /* On a thread of NNG, or for another host on the loop. */
@@ -78,7 +55,7 @@ static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 		mail->status = msg.body.status;
 		memcpy(mail->sender, msg.head.sender, sizeof(mail->sender));
 	}
-	post(mail->owner, mail);
+	http_inbox_post(&mail->owner->inbox, &mail->task);
 }
 
 enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, struct rpc_client *far,
@@ -91,7 +68,7 @@ enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, struct rpc_cli
 
 	if (mail == NULL)
 		return DB_NOMEM;
-	*mail = (struct mail){.owner = m, .node = a->node, .seq = a->u.send.seq};
+	*mail = (struct mail){.task.run = open_mail, .owner = m, .node = a->node, .seq = a->u.send.seq};
 	memcpy(msg.head.cluster_id, m->cluster_id, sizeof(msg.head.cluster_id));
 	if (a->u.send.members != NULL)
 		msg.body.members = *a->u.send.members;

@@ -5,18 +5,16 @@
  * thread decodes the answer and posts it here; an eventfd wakes the loop, which takes everything at once. Each request
  * comes back exactly once, even if its link breaks.
  */
-#ifndef GRIZZLY_SUPERVISOR_NET_MAILBOX_H
-#define GRIZZLY_SUPERVISOR_NET_MAILBOX_H
+#ifndef GRIZZLY_SUPERVISOR_DAEMON_MAILBOX_H
+#define GRIZZLY_SUPERVISOR_DAEMON_MAILBOX_H
 
-#include <pthread.h>
-#include <sys/queue.h>
-
+#include "common/http/inbox.h"
 #include "supervisor/env.h"
 #include "supervisor/net/rpc_client.h"
 #include "supervisor/process/loop_event.h"
 
 struct mail {
-	STAILQ_ENTRY(mail) entry;
+	struct http_task task;
 	unsigned node;
 	uint32_t seq;
 	enum db_err err; /* DB_OK: status is the answer */
@@ -27,11 +25,9 @@ struct mail {
 
 struct mailbox {
 	const uint8_t *cluster_id; /* answers without it are DB_INVALID */
-	void (*deliver)(void *arg, const struct mail *mail);
+	void (*deliver)(void *arg, const struct mail *mail); /* NULL: mail is dropped */
 	void *arg;
-	pthread_mutex_t lock;
-	STAILQ_HEAD(mail_list, mail) list;
-	int fd;
+	struct http_inbox inbox;
 	struct loop_event event;
 };
 
