@@ -9,7 +9,6 @@
  */
 #include "common/wire/link.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #ifdef __SANITIZE_ADDRESS__
@@ -64,20 +63,9 @@ enum db_err link_error(struct errmsg *em, int rv, const char *doing, const char 
 /* A host name, an IPv4 address, or an IPv6 address in brackets; who it is decides the resolver. */
 static bool host_is_valid(const char *host, size_t len)
 {
-	bool bracketed = len > 2 && host[0] == '[' && host[len - 1] == ']';
-	size_t i;
-
-	if (len == 0)
-		return false;
-	if (bracketed) {
-		host++;
-		len -= 2;
-	}
-	for (i = 0; i < len; i++)
-		if (bracketed ? !isxdigit((unsigned char)host[i]) && host[i] != ':' && host[i] != '.'
-			      : !isalnum((unsigned char)host[i]) && strchr("-._", host[i]) == NULL)
-			return false;
-	return true;
+	if (len > 2 && host[0] == '[' && host[len - 1] == ']')
+		return strspn(host + 1, "0123456789abcdefABCDEF:.") == len - 2;
+	return len > 0 && strspn(host, "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-._") == len;
 }
 
 enum db_err link_tcp_url(char out[LINK_URL_MAX], const char *address, struct errmsg *em)
