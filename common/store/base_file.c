@@ -246,26 +246,15 @@ void base_file_prefetch_run(struct base_file *b, uint32_t first_pgno)
 	ask_for(b, first_pgno, BASE_FILE_RUN_PAGES);
 }
 
-static enum db_err write_run(struct base_file *b, struct iovec *iov, int count, uint32_t pgno, struct errmsg *em)
+static enum db_err write_run(struct base_file *b, const struct iovec *iov, int count, uint32_t pgno, struct errmsg *em)
 {
-	off_t at = (off_t)(pgno - 1) * WAL_PAGE_SIZE;
-	ssize_t n;
+	const off_t at = (off_t)(pgno - 1) * WAL_PAGE_SIZE;
+	const ssize_t written = TEMP_FAILURE_RETRY(pwritev(b->fd, iov, count, at));
+	bool ok = written >= 0;
 
-	while (count > 0) {
-		n = pwritev(b->fd, iov, count, at);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot write page %u of \"%s\"", pgno, b->path);
-		at += n;
-		for (; count > 0 && (size_t)n >= iov->iov_len; iov++, count--)
-			n -= (ssize_t)iov->iov_len;
-		if (count > 0 && n > 0) {
-			iov->iov_base = (uint8_t *)iov->iov_base + n;
-			iov->iov_len -= (size_t)n;
-		}
-	}
-	return DB_OK;
+	for (off_t i = written / WAL_PAGE_SIZE; ok && i < count; i++) /* the rest of a short write */
+		ok = write_all_at(b->fd, iov[i].iov_base, WAL_PAGE_SIZE, at + i * WAL_PAGE_SIZE);
+	return ok ? DB_OK : errmsg_errno(em, errno, "cannot write page %u of \"%s\"", pgno, b->path);
 }
 
 enum db_err base_file_write(struct base_file *b, const struct base_write *pages, size_t count, struct errmsg *em)
