@@ -1,7 +1,6 @@
 /* dirs.c - see dirs.h. */
 #include "common/file/dirs.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -49,6 +48,19 @@ enum db_err dirs_remove(const char *path, struct errmsg *em)
 	return DB_OK;
 }
 
+bool dirs_next(DIR *dir, const char **name)
+{
+	if (dir == NULL)
+		return false;
+	for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+		*name = entry->d_name;
+		if (strcmp(*name, ".") != 0 && strcmp(*name, "..") != 0)
+			return true;
+	}
+	closedir(dir);
+	return false;
+}
+
 enum db_err dirs_clear(const char *path, const char *except, struct errmsg *em)
 {
 	DIR *dir = opendir(path);
@@ -56,23 +68,19 @@ enum db_err dirs_clear(const char *path, const char *except, struct errmsg *em)
 
 	if (dir == NULL)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", path);
-	for (struct dirent *e; err == DB_OK && (e = readdir(dir)) != NULL;)
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, except) != 0)
-			err = dirs_remove(dirs_path("%s/%s", path, e->d_name).text, em);
-	closedir(dir);
+	for (const char *name; dirs_next(dir, &name);)
+		if (err == DB_OK && strcmp(name, except) != 0)
+			err = dirs_remove(dirs_path("%s/%s", path, name).text, em);
 	return err;
 }
 
 bool dirs_has_files(const char *path)
 {
-	DIR *dir = opendir(path);
+	const char *name;
 	bool found = false;
 
-	if (dir == NULL)
-		return false;
-	for (struct dirent *e; !found && (e = readdir(dir)) != NULL;)
-		found = e->d_name[0] != '.';
-	closedir(dir);
+	for (DIR *dir = opendir(path); dirs_next(dir, &name);)
+		found |= name[0] != '.';
 	return found;
 }
 

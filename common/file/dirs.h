@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_COMMON_FILE_DIRS_H
 #define GRIZZLY_COMMON_FILE_DIRS_H
 
+#include <dirent.h>
 #include <limits.h>
 
 #include "common/base/err.h"
@@ -19,6 +20,10 @@ struct dirs_path dirs_path(const char *fmt, ...) PRINTF_LIKE(1, 2);
 
 /* The directory for large temporary files: TMPDIR, or else /var/tmp, or else /tmp. */
 const char *dirs_temporary(void);
+
+/* Gives the next entry other than "." and "..". At the end it closes dir, so the caller must not leave its loop early.
+ * dir may be NULL, which has no entries. */
+bool dirs_next(DIR *dir, const char **name);
 
 /* Creates a directory durably, for its owner alone; DB_OK also when it exists. */
 enum db_err dirs_create(const char *path, struct errmsg *em);

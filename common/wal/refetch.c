@@ -7,13 +7,13 @@
  *
  * If every node's copy of a record is damaged, in different places, each byte is decided by a majority of three.
  */
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/file/dirs.h"
 #include "common/wal/log.h"
 
 #define RUN_MAX 512u /* damaged records in a row that are fetched; a snapshot is faster than more of them */
@@ -149,19 +149,16 @@ enum db_err log_sync_repair(struct wal *w, const struct segment *s, const char *
 /* The name of the last segment that begins at or before lsn. If there is none, no file has that name. */
 static void find_file(const char *path, uint64_t lsn, char name[SEGMENT_NAME_MAX])
 {
-	DIR *dir = opendir(path);
-	const struct dirent *entry;
+	const char *entry;
 	uint64_t best = 0;
 	char *rest;
 
-	while (dir != NULL && (entry = readdir(dir)) != NULL) {
-		uint64_t first = strtoull(entry->d_name, &rest, 10);
+	for (DIR *dir = opendir(path); dirs_next(dir, &entry);) {
+		uint64_t first = strtoull(entry, &rest, 10);
 
 		if (strcmp(rest, ".wal") == 0 && first <= lsn && first > best)
 			best = first;
 	}
-	if (dir != NULL)
-		closedir(dir);
 	snprintf(name, SEGMENT_NAME_MAX, "%020" PRIu64 ".wal", best);
 }
 

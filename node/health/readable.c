@@ -1,7 +1,6 @@
 /* readable.c - see readable.h. */
 #include "node/health/readable.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
@@ -47,19 +46,15 @@ static enum db_err read_whole(const char *path, uint8_t *chunk, struct errmsg *e
 enum db_err readable_check(const char *dir, struct errmsg *em)
 {
 	uint8_t *chunk = malloc(CHUNK_BYTES);
-	struct dirent *entry;
+	const char *name;
 	enum db_err err;
-	DIR *log;
 
 	if (chunk == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	err = read_whole(dirs_path("%s/main.db", dir).text, chunk, em);
-	log = opendir(dirs_path("%s/wal", dir).text);
-	while (log != NULL && err == DB_OK && (entry = readdir(log)) != NULL)
-		if (entry->d_name[0] != '.')
-			err = read_whole(dirs_path("%s/wal/%s", dir, entry->d_name).text, chunk, em);
-	if (log != NULL)
-		closedir(log);
+	for (DIR *log = opendir(dirs_path("%s/wal", dir).text); dirs_next(log, &name);)
+		if (err == DB_OK && name[0] != '.')
+			err = read_whole(dirs_path("%s/wal/%s", dir, name).text, chunk, em);
 	free(chunk);
 	return err;
 }

@@ -1,7 +1,6 @@
 /* salvage.c - see salvage.h. */
 #include "replica/salvage/salvage.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -294,16 +293,13 @@ static bool holds_checksum(const char *dir, const char *name, uint64_t checksum)
 /* Was this very tail kept before a crash, or before a cut that failed? */
 static bool is_kept(const char *dir, const struct tail *t)
 {
-	struct dirent *entry;
+	const char *name;
 	char end[64];
 	bool found = false;
-	DIR *d = opendir(dir);
 
 	snprintf(end, sizeof(end), "-%" PRIu64 "-%" PRIu64 CHANGES, t->first.lsn, t->last.lsn);
-	while (d != NULL && !found && (entry = readdir(d)) != NULL)
-		found = ends_with(entry->d_name, end) && holds_checksum(dir, entry->d_name, t->last.checksum);
-	if (d != NULL)
-		closedir(d);
+	for (DIR *d = opendir(dir); dirs_next(d, &name);)
+		found = found || (ends_with(name, end) && holds_checksum(dir, name, t->last.checksum));
 	return found;
 }
 
@@ -311,14 +307,11 @@ static bool is_kept(const char *dir, const struct tail *t)
  * its own. */
 static void remove_unfinished(const char *dir)
 {
-	struct dirent *entry;
-	DIR *d = opendir(dir);
+	const char *name;
 
-	while (d != NULL && (entry = readdir(d)) != NULL)
-		if (ends_with(entry->d_name, UNFINISHED) && unlinkat(dirfd(d), entry->d_name, 0) != 0)
-			log_warn("\"%s/%s\" cannot be removed: %s", dir, entry->d_name, strerror(errno));
-	if (d != NULL)
-		closedir(d);
+	for (DIR *d = opendir(dir); dirs_next(d, &name);)
+		if (ends_with(name, UNFINISHED) && unlinkat(dirfd(d), name, 0) != 0)
+			log_warn("\"%s/%s\" cannot be removed: %s", dir, name, strerror(errno));
 }
 
 static enum db_err keep_tail(const struct salvage *s, struct tail *t, const char *dir, struct errmsg *em)

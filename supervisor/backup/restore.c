@@ -7,7 +7,6 @@
  * up: until that has ended no cluster starts in D. The other partitions of a group are made in subdirectories of that
  * working directory, so they appear together with the first.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -93,7 +92,6 @@ static bool can_be_replaced(const char *path)
 static enum db_err look_at_place(struct restore *r, struct errmsg *em)
 {
 	DIR *dir = opendir(r->dir);
-	struct dirent *entry;
 	enum db_err err;
 	bool interrupted;
 
@@ -104,14 +102,13 @@ static enum db_err look_at_place(struct restore *r, struct errmsg *em)
 		err = owner_act(DATADIR_ROSTER, em);
 	interrupted = access(DATADIR_RESTORING, F_OK) == 0 && access(DATADIR_CONFIG, F_OK) != 0;
 	r->inside = interrupted || !can_be_replaced(r->dir);
-	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
-		r->inside = r->inside || entry->d_name[0] != '.';
-		if (!is_furniture(entry->d_name) && strcmp(entry->d_name, DATADIR_RESTORING) != 0 &&
-		    !is_left_over(entry->d_name, interrupted))
+	for (const char *name; dirs_next(dir, &name);) {
+		r->inside = r->inside || name[0] != '.';
+		if (err == DB_OK && !is_furniture(name) && strcmp(name, DATADIR_RESTORING) != 0 &&
+		    !is_left_over(name, interrupted))
 			err = errmsg_set(em, DB_EXISTS, "\"%s\" is not empty: a restore makes a new data directory",
 					 r->dir);
 	}
-	closedir(dir);
 	if (err == DB_OK && (datadir_lock_holder() > 0 || resident_any_node()))
 		err = errmsg_set(em, DB_BUSY, "a cluster runs in \"%s\"", r->dir);
 	if (r->inside)
@@ -178,14 +175,11 @@ static enum db_err visit_left_over(const struct restore *r,
 				   struct errmsg *em)
 {
 	DIR *dir = r->inside ? opendir(r->dir) : NULL;
-	struct dirent *entry;
 	enum db_err err = DB_OK;
 
-	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
-		if (is_left_over(entry->d_name, true))
-			err = visit(r, dirs_path("%s/%s", r->dir, entry->d_name).text, em);
-	if (dir != NULL)
-		closedir(dir);
+	for (const char *name; dirs_next(dir, &name);)
+		if (err == DB_OK && is_left_over(name, true))
+			err = visit(r, dirs_path("%s/%s", r->dir, name).text, em);
 	return err == DB_OK ? visit(r, r->working, em) : err;
 }
 
@@ -231,16 +225,12 @@ static enum db_err resolve(struct restore *r, struct errmsg *em)
 static enum db_err move_up(const struct restore *r, struct errmsg *em)
 {
 	DIR *dir = opendir(".");
-	struct dirent *entry;
 	enum db_err err = dir == NULL ? errmsg_errno(em, errno, "cannot look into \"%s\"", r->working) : DB_OK;
 
-	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
-		if (is_left_over(entry->d_name, true) &&
-		    rename(entry->d_name, dirs_path("../%s", entry->d_name).text) != 0)
-			err = errmsg_errno(em, errno, "cannot move \"%s\" to \"%s\"", entry->d_name, r->dir);
+	for (const char *name; dirs_next(dir, &name);) {
+		if (err == DB_OK && is_left_over(name, true) && rename(name, dirs_path("../%s", name).text) != 0)
+			err = errmsg_errno(em, errno, "cannot move \"%s\" to \"%s\"", name, r->dir);
 	}
-	if (dir != NULL)
-		closedir(dir);
 	if (err == DB_OK)
 		err = dirs_sync("..", em);
 	if (err == DB_OK && (rename(DATADIR_CONFIG, "../" DATADIR_CONFIG) != 0 || rmdir(r->working) != 0))

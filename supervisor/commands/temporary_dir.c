@@ -2,7 +2,6 @@
 #include "supervisor/commands/temporary_dir.h"
 
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -75,7 +74,6 @@ static enum db_err remove_if_abandoned(const char *parent, const char *name, str
 static void remove_abandoned(const char *parent)
 {
 	DIR *listing = opendir(parent);
-	const struct dirent *entry;
 	struct errmsg em = {0};
 
 	if (listing == NULL) {
@@ -83,10 +81,9 @@ static void remove_abandoned(const char *parent)
 			parent, strerror(errno));
 		return;
 	}
-	while ((entry = readdir(listing)) != NULL)
-		if (is_own_name(entry->d_name) && remove_if_abandoned(parent, entry->d_name, &em) != DB_OK)
+	for (const char *name; dirs_next(listing, &name);)
+		if (is_own_name(name) && remove_if_abandoned(parent, name, &em) != DB_OK)
 			fprintf(stderr, "grizzly-supervisor: warning: an abandoned cluster stays: %s\n", em.text);
-	closedir(listing);
 }
 
 /* ---- creating */

@@ -1,7 +1,6 @@
 /* datadir.c - see datadir.h. */
 #include "supervisor/datadir/datadir.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -113,16 +112,13 @@ enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms,
 unsigned datadir_next_node(unsigned after, const char *suffix)
 {
 	unsigned next = 0, number;
-	struct dirent *entry;
-	DIR *dir = opendir(".");
+	const char *name;
 
-	while (dir != NULL && (entry = readdir(dir)) != NULL) {
-		number = seats_parse_id(entry->d_name, suffix);
+	for (DIR *dir = opendir("."); dirs_next(dir, &name);) {
+		number = seats_parse_id(name, suffix);
 		if (number > after && (next == 0 || number < next))
 			next = number;
 	}
-	if (dir != NULL)
-		closedir(dir);
 	return next;
 }
 

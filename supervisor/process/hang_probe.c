@@ -1,7 +1,6 @@
 /* hang_probe.c - see hang_probe.h. */
 #include "supervisor/process/hang_probe.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,13 +59,10 @@ static bool take_thread(pid_t pid, pid_t tid, struct thread_sample *out)
 static void take_process(struct progress_sample *out, pid_t pid, bool is_own)
 {
 	struct thread_sample t;
-	struct dirent *entry;
-	DIR *tasks;
+	const char *name;
 
-	if ((tasks = opendir(dirs_path("/proc/%d/task", (int)pid).text)) == NULL)
-		return;
-	while ((entry = readdir(tasks)) != NULL) {
-		const pid_t tid = atoi(entry->d_name);
+	for (DIR *tasks = opendir(dirs_path("/proc/%d/task", (int)pid).text); dirs_next(tasks, &name);) {
+		const pid_t tid = atoi(name);
 
 		if (tid == 0 || !take_thread(pid, tid, &t))
 			continue;
@@ -83,7 +79,6 @@ static void take_process(struct progress_sample *out, pid_t pid, bool is_own)
 		out->first_state = t.state;
 		out->first_run_ns = t.run_ns;
 	}
-	closedir(tasks);
 }
 
 void progress_take(struct progress_sample *out, pid_t pid)

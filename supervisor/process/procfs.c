@@ -1,7 +1,6 @@
 /* procfs.c - see procfs.h. */
 #include "supervisor/process/procfs.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <stdio.h>
@@ -101,13 +100,9 @@ bool resident_is_elsewhere(pid_t pid)
 /* Finds the next process of /proc, other than this one. After the last it closes proc, which may be NULL. */
 static bool next_process(DIR *proc, pid_t *pid)
 {
-	struct dirent *entry;
-
-	while (proc != NULL && (entry = readdir(proc)) != NULL)
-		if ((*pid = atoi(entry->d_name)) > 0 && *pid != getpid())
+	for (const char *name; dirs_next(proc, &name);)
+		if ((*pid = atoi(name)) > 0 && *pid != getpid())
 			return true;
-	if (proc != NULL)
-		closedir(proc);
 	return false;
 }
 
@@ -115,19 +110,15 @@ static bool next_process(DIR *proc, pid_t *pid)
 static bool has_open(pid_t pid, const char *pattern)
 {
 	char target[PATH_MAX];
-	struct dirent *entry;
+	const char *name;
 	bool found = false;
-	DIR *fds;
-	ssize_t n;
 
-	fds = opendir(dirs_path("/proc/%d/fd", (int)pid).text);
-	while (fds != NULL && !found && (entry = readdir(fds)) != NULL) {
-		n = readlinkat(dirfd(fds), entry->d_name, target, sizeof(target) - 1);
+	for (DIR *fds = opendir(dirs_path("/proc/%d/fd", (int)pid).text); dirs_next(fds, &name);) {
+		const ssize_t n = readlinkat(dirfd(fds), name, target, sizeof(target) - 1);
+
 		target[n > 0 ? n : 0] = '\0';
-		found = fnmatch(pattern, target, FNM_EXTMATCH) == 0;
+		found |= fnmatch(pattern, target, FNM_EXTMATCH) == 0;
 	}
-	if (fds != NULL)
-		closedir(fds);
 	return found;
 }
 
