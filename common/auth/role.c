@@ -5,6 +5,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/words.h"
+
 static const char *const role_names[] = {"none", "read", "write", "admin"};
 
 static const struct built_in_role {
@@ -25,15 +27,11 @@ const char *auth_role_name(enum auth_role role)
 
 bool auth_role_parse(const char *text, enum auth_role *out)
 {
-	int role;
+	const int role = word_index(text, role_names, AUTH_ADMIN + 1);
 
-	for (role = AUTH_READ; role <= AUTH_ADMIN; role++) {
-		if (strcmp(text, role_names[role]) != 0)
-			continue;
+	if (role > AUTH_NONE)
 		*out = (enum auth_role)role;
-		return true;
-	}
-	return false;
+	return role > AUTH_NONE;
 }
 
 uint64_t role_id(const char *name)

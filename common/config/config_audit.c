@@ -1,6 +1,7 @@
 /* config_audit.c - "logging.audit" of cluster.json: the classes of statements that the audit log records. */
 #include <string.h>
 
+#include "common/base/words.h"
 #include "common/config/config_key.h"
 
 #define ALLOWED "a list with any of \"schema\", \"denied\", \"write\" and \"read\""
@@ -13,26 +14,18 @@ const char *config_audit_class_name(enum audit_class which)
 	return names[__builtin_ctz(which)];
 }
 
-/* 0: it is none. */
-static unsigned class_named(const char *name)
-{
-	for (unsigned i = 0; name != NULL && names[i] != NULL; i++)
-		if (strcmp(names[i], name) == 0)
-			return 1u << i;
-	return 0;
-}
-
 static void read_classes(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
 {
 	c->logging.audit = 0;
 	if (r->value.type != JSON_ARRAY)
 		config_refuse(r, k, "expected " ALLOWED);
 	while (json_reader_next(r)) {
-		const unsigned which = class_named(config_string(r));
+		const int which = word_index(config_string(r), names, SIZE_MAX);
 
-		if (which == 0)
+		if (which < 0)
 			config_refuse(r, k, "expected " ALLOWED);
-		c->logging.audit |= which;
+		else
+			c->logging.audit |= 1u << which;
 	}
 }
 

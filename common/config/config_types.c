@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/hex.h"
+#include "common/base/words.h"
 #include "common/config/bind.h"
 #include "common/config/config_key.h"
 
@@ -93,16 +94,12 @@ static void add_flag(struct json *object, const struct cluster_config *c, const 
 
 static void read_word(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
 {
-	const char *word = config_string(r);
-	size_t i;
+	const int index = word_index(config_string(r), k->words, SIZE_MAX);
 
-	for (i = 0; word != NULL && k->words[i] != NULL; i++) {
-		if (strcmp(word, k->words[i]) == 0) {
-			config_set_number(c, k, i);
-			return;
-		}
-	}
-	refuse_type(r, k);
+	if (index < 0)
+		refuse_type(r, k);
+	else
+		config_set_number(c, k, (size_t)index);
 }
 
 static void add_word(struct json *object, const struct cluster_config *c, const struct config_key *k)

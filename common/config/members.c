@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/words.h"
+
 static const char *const state_names[] = {"none",    "voter",   "readonly", "learning", "learning-readonly",
 					  "joining", "leaving", "removed"};
 
@@ -109,15 +111,11 @@ const char *members_state_name(enum members_state state)
 
 bool members_state_parse(const char *name, enum members_state *out)
 {
-	size_t i;
+	const int state = word_index(name, state_names, STATE_COUNT);
 
-	for (i = 0; i < STATE_COUNT; i++) {
-		if (strcmp(name, state_names[i]) == 0) {
-			*out = (enum members_state)i;
-			return true;
-		}
-	}
-	return false;
+	if (state >= 0)
+		*out = (enum members_state)state;
+	return state >= 0;
 }
 
 unsigned members_number(const struct members *m, unsigned seat)

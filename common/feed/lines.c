@@ -5,6 +5,7 @@
 
 #include "common/base/array.h"
 #include "common/base/time_text.h"
+#include "common/base/words.h"
 #include "common/feed/key_mark.h"
 #include "common/feed/table.h"
 #include "common/sql/cursor.h"
@@ -82,12 +83,7 @@ static enum query_code find_hidden_names(struct output *o, sqlite3 *db, struct q
 
 static bool selects(const struct output *o, const struct query_value *table)
 {
-	const char *names = (const char *)o->hidden.data;
-
-	for (size_t at = 0; at < o->hidden.len; at += strlen(names + at) + 1)
-		if (feed_name_is(table, names + at))
-			return false;
-	return feed_lines_selects(o->lines, table);
+	return !names_have(&o->hidden, table->data.bytes, table->data.len) && feed_lines_selects(o->lines, table);
 }
 
 /* A pattern, a list, or a qualified or quoted name. "order items" may be a table that comes later, or was dropped. */

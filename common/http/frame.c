@@ -13,6 +13,7 @@
 #include <sys/param.h>
 
 #include "common/base/hex.h"
+#include "common/base/words.h"
 
 #define FRAME_SKIPPED_MAX 64u
 #define TLS_HANDSHAKE     0x16 /* the first byte of a TLS connection: its next line end might never come */
@@ -96,16 +97,6 @@ static bool has_control(const uint8_t *bytes, size_t len)
 	return false;
 }
 
-static bool equals(const uint8_t *bytes, size_t len, const char *word)
-{
-	return strlen(word) == len && memcmp(bytes, word, len) == 0;
-}
-
-bool http_word_is(const uint8_t *bytes, size_t len, const char *word)
-{
-	return strlen(word) == len && strncasecmp((const char *)bytes, word, len) == 0;
-}
-
 static bool is_space(uint8_t c)
 {
 	return c == ' ' || c == '\t';
@@ -140,7 +131,7 @@ static void take_method(struct http_frame *f, const uint8_t *method, size_t len)
 	size_t i, shown = len < FRAME_METHOD_MAX ? len : FRAME_METHOD_MAX;
 
 	for (i = 0; i < sizeof(known) / sizeof(known[0]) && f->method == HTTP_OTHER; i++)
-		if (equals(method, len, known[i].name))
+		if (word_is(method, len, known[i].name))
 			f->method = known[i].method;
 	memcpy(f->method_name, method, shown);
 	f->method_name[shown] = '\0';
@@ -206,7 +197,7 @@ static bool is_upload(const struct http_frame *f, const uint8_t *path, size_t le
 	const char *const *begin = f->method == HTTP_POST && f->uploads != NULL ? f->uploads->paths : NULL;
 
 	for (; begin != NULL && *begin != NULL; begin++)
-		if (len > 1 && path[1] == (*begin)[1] && len >= strlen(*begin) && equals(path, strlen(*begin), *begin))
+		if (len > 1 && path[1] == (*begin)[1] && len >= strlen(*begin) && word_is(path, strlen(*begin), *begin))
 			return true;
 	return false;
 }
@@ -219,7 +210,7 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 	if (f->method == HTTP_CONNECT)
 		return (memchr(target, ':', len) != NULL && is_host(target, len)) ||
 		       refuse(f, QUERY_BAD_REQUEST, "the target of CONNECT must be host:port");
-	if (f->method == HTTP_OPTIONS && equals(target, len, "*"))
+	if (f->method == HTTP_OPTIONS && word_is(target, len, "*"))
 		return true;
 	if (len > 0 && target[0] != '/') {
 		f->rewrite = true;
@@ -230,7 +221,7 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 	}
 	f->is_upload = is_upload(f, path, len);
 	f->has_large_path =
-	    f->uploads != NULL && f->uploads->large_path != NULL && equals(path, len, f->uploads->large_path);
+	    f->uploads != NULL && f->uploads->large_path != NULL && word_is(path, len, f->uploads->large_path);
 	if (len > 1 && path[0] == '/' && path[1] == '/') /* evhttp would take it for a host */
 		return refuse(f, QUERY_NOT_FOUND, "no such path: it begins with two slashes");
 	return len > 0 || path > target || refuse(f, QUERY_BAD_REQUEST, "the request line has no target");
@@ -294,7 +285,7 @@ static bool take_transfer_encoding(struct http_frame *f, const uint8_t *value, s
 		if (f->chunked)
 			return refuse(f, QUERY_BAD_REQUEST,
 				      "chunked must be the last Transfer-Encoding and may occur only once");
-		if (http_word_is(coding, len, "chunked"))
+		if (word_is_any_case(coding, len, "chunked"))
 			f->chunked = true;
 		else
 			f->has_unknown_transfer = true;
@@ -307,14 +298,14 @@ static bool take_content_encoding(struct http_frame *f, const uint8_t *value, si
 	const uint8_t *end = value + len, *coding;
 
 	while (next_in_list(&value, end, &coding, &len)) {
-		if (http_word_is(coding, len, "identity"))
+		if (word_is_any_case(coding, len, "identity"))
 			continue;
 		if (f->coding != FRAME_PLAIN)
 			f->coding = FRAME_UNKNOWN_CODING; /* one within the other */
-		else if (http_word_is(coding, len, "gzip") || http_word_is(coding, len, "x-gzip"))
+		else if (word_is_any_case(coding, len, "gzip") || word_is_any_case(coding, len, "x-gzip"))
 			f->coding = FRAME_GZIP;
 		else
-			f->coding = http_word_is(coding, len, "deflate") ? FRAME_DEFLATE : FRAME_UNKNOWN_CODING;
+			f->coding = word_is_any_case(coding, len, "deflate") ? FRAME_DEFLATE : FRAME_UNKNOWN_CODING;
 	}
 	return true;
 }
@@ -325,11 +316,11 @@ static bool take_connection(struct http_frame *f, const uint8_t *value, size_t l
 	const uint8_t *end = value + len, *option;
 
 	f->rewrite = f->rewrite || f->has_connection ||
-		     (!http_word_is(value, len, "close") && !http_word_is(value, len, "keep-alive"));
+		     (!word_is_any_case(value, len, "close") && !word_is_any_case(value, len, "keep-alive"));
 	f->has_connection = true;
 	while (next_in_list(&value, end, &option, &len)) {
-		f->close = f->close || http_word_is(option, len, "close");
-		f->keep_alive = f->keep_alive || http_word_is(option, len, "keep-alive");
+		f->close = f->close || word_is_any_case(option, len, "close");
+		f->keep_alive = f->keep_alive || word_is_any_case(option, len, "keep-alive");
 	}
 	return true;
 }
@@ -338,7 +329,7 @@ static bool take_expect(struct http_frame *f, const uint8_t *value, size_t len)
 {
 	if (f->version_1_0)
 		return true; /* to be ignored: RFC 9110 10.1.1 */
-	if (!http_word_is(value, len, "100-continue"))
+	if (!word_is_any_case(value, len, "100-continue"))
 		return refuse_as(f, 417, QUERY_BAD_REQUEST, "the only supported Expect is 100-continue");
 	f->expect_continue = true;
 	return true;
@@ -366,22 +357,23 @@ static bool take_known_header(struct http_frame *f, const uint8_t *name, size_t 
 {
 	switch (name_len) {
 	case 4:
-		return !http_word_is(name, name_len, "Host") || take_host(f, value, len);
+		return !word_is_any_case(name, name_len, "Host") || take_host(f, value, len);
 	case 6:
-		return !http_word_is(name, name_len, "Expect") || take_expect(f, value, len);
+		return !word_is_any_case(name, name_len, "Expect") || take_expect(f, value, len);
 	case 7:
-		f->wants_websocket |= http_word_is(name, name_len, "Upgrade") && http_word_is(value, len, "websocket");
+		f->wants_websocket |=
+		    word_is_any_case(name, name_len, "Upgrade") && word_is_any_case(value, len, "websocket");
 		return true;
 	case 10:
-		return !http_word_is(name, name_len, "Connection") || take_connection(f, value, len);
+		return !word_is_any_case(name, name_len, "Connection") || take_connection(f, value, len);
 	case 13:
-		return !http_word_is(name, name_len, "Authorization") || take_authorization(f);
+		return !word_is_any_case(name, name_len, "Authorization") || take_authorization(f);
 	case 14:
-		return !http_word_is(name, name_len, "Content-Length") || take_content_length(f, value, len);
+		return !word_is_any_case(name, name_len, "Content-Length") || take_content_length(f, value, len);
 	case 16:
-		return !http_word_is(name, name_len, "Content-Encoding") || take_content_encoding(f, value, len);
+		return !word_is_any_case(name, name_len, "Content-Encoding") || take_content_encoding(f, value, len);
 	case 17:
-		return !http_word_is(name, name_len, "Transfer-Encoding") || take_transfer_encoding(f, value, len);
+		return !word_is_any_case(name, name_len, "Transfer-Encoding") || take_transfer_encoding(f, value, len);
 	default:
 		return true;
 	}

@@ -102,7 +102,5 @@ void http_frame_drop_body(struct http_frame *f);
 /* The part of a good request's target that names a resource here: "/path?query", "*", and "*" for what CONNECT names.
  */
 const uint8_t *http_target_path(const uint8_t *target, size_t *len);
-/* Compares without regard to the case of letters. */
-bool http_word_is(const uint8_t *bytes, size_t len, const char *word);
 
 #endif

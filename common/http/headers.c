@@ -10,6 +10,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/words.h"
+
 /* Terminates the name and the value in place. */
 static struct http_header split(char *line, char *colon, char *end)
 {
@@ -25,7 +27,7 @@ static struct http_header split(char *line, char *colon, char *end)
 
 bool http_header_is_for_evhttp(const void *name, size_t len)
 {
-	return http_word_is(name, len, "Connection") || http_word_is(name, len, "Content-Length");
+	return word_is_any_case(name, len, "Connection") || word_is_any_case(name, len, "Content-Length");
 }
 
 bool http_headers_take(struct http_conn *c, struct evbuffer *input)

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "common/base/integer.h"
+#include "common/base/words.h"
 
 #define FIELD_BYTES_MAX 1024 /* of a header that the client acts on */
 
@@ -79,7 +80,7 @@ static bool has_name(const char *field, const char *colon, const char *name)
 {
 	while (colon > field && (uint8_t)colon[-1] <= ' ')
 		colon--;
-	return http_word_is((const uint8_t *)field, (size_t)(colon - field), name);
+	return word_is_any_case(field, (size_t)(colon - field), name);
 }
 
 /* Content-Length may be repeated with the same value. */

@@ -3,6 +3,7 @@
 
 #include <sqlite3.h>
 
+#include "common/base/words.h"
 #include "common/sql/table_walk.h"
 #include "engine/query/pragmas.h"
 
@@ -10,10 +11,8 @@
 
 static bool is_new(const struct new_tables *t, const struct sql_token *name)
 {
-	const char *names = (const char *)t->names.data;
-
-	for (size_t at = 0; at < t->names.len; at += strlen(names + at) + 1)
-		if (sql_token_is_named(name, names + at))
+	for (const char *known = NULL; (known = names_next(&t->names, known)) != NULL;)
+		if (sql_token_is_named(name, known))
 			return true;
 	return false;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/api/sql_value.h"
+#include "common/base/words.h"
 #include "common/sql/literal.h"
 #include "shell/base/screen_text.h"
 #include "shell/output/grid.h"
@@ -102,22 +103,12 @@ static void put_object(struct output *o, const struct query_value *values)
 
 /* ---- insert */
 
-static bool is_omitted(const struct output *o, size_t column)
-{
-	const struct buf *names = o->style.omitted;
-
-	for (size_t at = 0; names != NULL && at < names->len; at += strlen((const char *)names->data + at) + 1)
-		if (strcasecmp((const char *)names->data + at, o->names[column]) == 0)
-			return true;
-	return false;
-}
-
 /* Appends the values in parentheses, or the columns' names if values is NULL. */
 static void put_list(struct output *o, const struct query_value *values)
 {
 	buf_put_u8(&o->text, '(');
 	for (size_t i = 0, count = 0; i < o->column_count; i++) {
-		if (is_omitted(o, i))
+		if (o->style.omitted != NULL && names_have(o->style.omitted, o->names[i], strlen(o->names[i])))
 			continue;
 		buf_puts(&o->text, count++ > 0 ? "," : "");
 		if (values != NULL)

@@ -7,6 +7,7 @@
 #include "engine/query/feed/capture_priv.h"
 
 #include "common/api/sql_value.h"
+#include "common/base/words.h"
 
 struct filter {
 	struct buf shadows; /* their names, each followed by a NUL */
@@ -28,12 +29,7 @@ static int list_shadows(struct buf *names, sqlite3 *db)
 
 static bool is_listed(const struct buf *list, const struct query_value *name)
 {
-	const char *names = (const char *)list->data;
-
-	for (size_t at = 0; at < list->len; at += strlen(names + at) + 1)
-		if (feed_name_is(name, names + at))
-			return true;
-	return false;
+	return names_have(list, name->data.bytes, name->data.len);
 }
 
 static int put_drop(struct filter *f, const char *name)

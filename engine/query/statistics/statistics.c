@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/thread.h"
+#include "common/base/words.h"
 #include "common/sql/cursor.h"
 #include "common/sql/table.h"
 #include "engine/query/ddl/built_index.h"
@@ -217,12 +218,8 @@ int statistics_cover_tables(sqlite3 *db, uint64_t until_us)
 	struct buf names = {0};
 	int rc = list_uncovered(db, &names);
 
-	for (size_t at = 0; at < names.len && rc == SQLITE_OK;) {
-		const char *table = (const char *)names.data + at;
-
+	for (const char *table = NULL; rc == SQLITE_OK && (table = names_next(&names, table)) != NULL;)
 		rc = thread_cpu_us() < until_us ? measure(db, table, STATISTICS_AUTOMATIC) : store_size(db, table);
-		at += strlen(table) + 1;
-	}
 	buf_fini(&names);
 	return rc;
 }

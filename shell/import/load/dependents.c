@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 #include <strings.h>
 
+#include "common/base/words.h"
 #include "common/sql/trigger.h"
 
 enum link_kind {
@@ -29,10 +30,7 @@ struct link {
 
 static bool has_name(const struct buf *names, const char *name)
 {
-	for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
-		if (strcasecmp((const char *)names->data + at, name) == 0)
-			return true;
-	return false;
+	return names_have(names, name, strlen(name));
 }
 
 static void add_name(struct buf *names, const char *name)
@@ -43,9 +41,9 @@ static void add_name(struct buf *names, const char *name)
 
 static void put_list(struct buf *out, const struct buf *names, const struct buf *except)
 {
-	for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
-		if (!has_name(except, (const char *)names->data + at))
-			buf_printf(out, "%s\"%s\"", out->len > 0 ? ", " : "", (const char *)names->data + at);
+	for (const char *name = NULL; (name = names_next(names, name)) != NULL;)
+		if (!has_name(except, name))
+			buf_printf(out, "%s\"%s\"", out->len > 0 ? ", " : "", name);
 	out->failed |= names->failed || except->failed;
 }
 
@@ -177,8 +175,8 @@ static bool may_ignore_update(const struct buf *links, const char *table)
 
 static bool have_rows(struct client *c, const struct buf *tables, struct errmsg *em)
 {
-	for (size_t at = 0; at < tables->len; at += strlen((const char *)tables->data + at) + 1)
-		if (!remote_is_empty(c, (const char *)tables->data + at, em))
+	for (const char *name = NULL; (name = names_next(tables, name)) != NULL;)
+		if (!remote_is_empty(c, name, em))
 			return true;
 	return false;
 }
