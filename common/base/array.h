@@ -31,12 +31,36 @@ static inline MUST_CHECK bool array_reserve(void *items_address, size_t *capacit
 	return count <= *capacity || array_grow(items_address, capacity, count, item_size);
 }
 
-/* For qsort() and bsearch(). */
+/* For qsort() and bsearch(). They also compare structs whose first member is the number. */
 static inline int compare_u64(const void *left, const void *right)
 {
 	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
 
 	return (a > b) - (a < b);
+}
+
+static inline int compare_u32(const void *left, const void *right)
+{
+	const uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
+
+	return (a > b) - (a < b);
+}
+
+/* Like bsearch(), but returns the index of the first item that is not below key, or count. */
+static inline size_t array_lower_bound(const void *key, const void *items, size_t count, size_t item_size,
+				       int (*compare)(const void *key, const void *item))
+{
+	size_t low = 0, high = count;
+
+	while (low < high) {
+		const size_t middle = low + (high - low) / 2;
+
+		if (compare(key, (const char *)items + middle * item_size) > 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
 }
 
 #endif

@@ -8,25 +8,9 @@
 
 #include "common/base/array.h"
 
-/* The index of the first key that is not below hash. */
-static size_t position_of(const struct partition_claim *c, uint64_t hash)
-{
-	size_t low = 0, high = c->count;
-
-	while (low < high) {
-		size_t middle = (low + high) / 2;
-
-		if (c->keys[middle] < hash)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
-}
-
 bool claim_has_key(const struct partition_claim *c, uint64_t hash)
 {
-	size_t at = position_of(c, hash);
+	size_t at = array_lower_bound(&hash, c->keys, c->count, sizeof(hash), compare_u64);
 
 	return c->all || (at < c->count && c->keys[at] == hash);
 }
@@ -48,7 +32,7 @@ void claim_set_all(struct partition_claim *c)
 
 bool claim_add_key(struct partition_claim *c, uint64_t hash)
 {
-	size_t at = position_of(c, hash);
+	size_t at = array_lower_bound(&hash, c->keys, c->count, sizeof(hash), compare_u64);
 
 	if (c->all || (at < c->count && c->keys[at] == hash))
 		return true;

@@ -59,27 +59,20 @@ void read_set_restart(struct db_file *f)
 void read_set_add(struct db_file *f, uint32_t pgno)
 {
 	struct read_set *set = f->read_set;
-	size_t low = 0, high = set->count;
+	size_t at;
 
 	if (pgno == 1 || set->is_incomplete)
 		return;
-	while (low < high) {
-		size_t middle = (low + high) / 2;
-
-		if (set->pages[middle] == pgno)
-			return;
-		if (set->pages[middle] < pgno)
-			low = middle + 1;
-		else
-			high = middle;
-	}
+	at = array_lower_bound(&pgno, set->pages, set->count, sizeof(pgno), compare_u32);
+	if (at < set->count && set->pages[at] == pgno)
+		return;
 	if (set->count == set->count_max || db_file_has_written(f, pgno) ||
 	    !ARRAY_RESERVE(set->pages, set->capacity, set->count + 1)) {
 		set->is_incomplete = true;
 		return;
 	}
-	memmove(set->pages + low + 1, set->pages + low, (set->count++ - low) * sizeof(*set->pages));
-	set->pages[low] = pgno;
+	memmove(set->pages + at + 1, set->pages + at, (set->count++ - at) * sizeof(*set->pages));
+	set->pages[at] = pgno;
 	set->sum += hash_page(f->store, f->snapshot, pgno);
 }
 

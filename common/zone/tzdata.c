@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/array.h"
 #include "common/file/textfile.h"
 
 #define CAPITALS       "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -87,20 +88,9 @@ static enum db_err read_zone(struct zone *zone, const char *name, struct errmsg 
 	return err == DB_OK ? DB_OK : errmsg_context(em, "cannot read the time zone \"%s\"", name);
 }
 
-/* The index of the first entry that does not sort before name. */
-static size_t place_of(const char *name)
+static int compare_name(const void *name, const void *item)
 {
-	size_t low = 0, high = cache.count;
-
-	while (low < high) {
-		const size_t middle = low + (high - low) / 2;
-
-		if (strcmp(cache.entries[middle]->name, name) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return strcmp(name, (*(struct entry *const *)item)->name);
 }
 
 static enum db_err insert(size_t at, const char *name, struct errmsg *em)
@@ -136,7 +126,7 @@ enum db_err tzdata_find(const char *name, const struct zone **out, struct errmsg
 	if (!tzdata_is_name(name))
 		return errmsg_set(em, DB_INVALID, "invalid time zone: expected a name such as Europe/Paris");
 	pthread_mutex_lock(&cache.mutex);
-	at = place_of(name);
+	at = array_lower_bound(name, cache.entries, cache.count, sizeof(*cache.entries), compare_name);
 	if (at == cache.count || strcmp(cache.entries[at]->name, name) != 0)
 		err = insert(at, name, em);
 	if (err == DB_OK)
