@@ -116,8 +116,7 @@ static enum db_err read_options(struct kafka *k, rd_kafka_conf_t *conf, const ch
 	enum db_err err = textfile_read_utf8(&text, AT_FDCWD, path, OPTIONS_BYTES_MAX, em);
 	char *rest;
 
-	buf_put_u8(&text, 0);
-	if (text.failed)
+	if (buf_text(&text) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	rest = (char *)text.data;
 	for (unsigned number = 1; err == DB_OK && rest != NULL; number++)

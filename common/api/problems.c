@@ -269,10 +269,8 @@ static void check_versions(struct pass *p)
 		differ |= version != NULL && strcmp(version, ours) != 0;
 		buf_printf(&versions, ", %s %s", text_of(node, "id"), version != NULL ? version : "-");
 	}
-	buf_put_u8(&versions, '\0');
 	if (differ)
-		report(p, "versions_differ", "versions differ: supervisor %s%s", ours,
-		       versions.failed ? "" : (const char *)versions.data);
+		report(p, "versions_differ", "versions differ: supervisor %s%s", ours, buf_text_or(&versions, ""));
 	buf_fini(&versions);
 }
 

@@ -111,9 +111,8 @@ static bool is_lost(enum db_err err)
 	if (err != DB_INVALID)
 		return err == DB_NOTFOUND || err == DB_CORRUPT || (err == DB_IO && access(FILE_PATH, R_OK) != 0);
 	err = textfile_read(&text, AT_FDCWD, FILE_PATH, TOKEN_SEALED_MAX, NULL);
-	buf_put_u8(&text, 0);
-	is_foreign = err == DB_OK && !text.failed && sscanf((const char *)text.data, "%*s %9u", &version) == 1 &&
-		     version == TOKEN_FILE_VERSION;
+	is_foreign = err == DB_OK && buf_text(&text) != NULL &&
+		     sscanf((const char *)text.data, "%*s %9u", &version) == 1 && version == TOKEN_FILE_VERSION;
 	buf_fini(&text);
 	return is_foreign;
 }

@@ -69,6 +69,18 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 	b->len += (size_t)n;
 }
 
+const char *buf_text(struct buf *b)
+{
+	buf_put_u8(b, '\0');
+	b->len -= !b->failed;
+	return b->failed ? NULL : (const char *)b->data;
+}
+
+const char *buf_text_or(struct buf *b, const char *if_failed)
+{
+	return buf_text(b) != NULL ? (const char *)b->data : if_failed;
+}
+
 void buf_put_u16le(struct buf *b, uint16_t v)
 {
 	buf_put(b, &(uint16_t){htole16(v)}, sizeof(v));

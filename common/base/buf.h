@@ -64,6 +64,10 @@ static inline void buf_puts(struct buf *b, const char *s)
 	buf_put(b, s, strlen(s));
 }
 
+/* The content as a C string, whose NUL does not count in len. It is valid until the buffer changes. */
+const char *buf_text(struct buf *b); /* NULL if the buffer has failed */
+const char *buf_text_or(struct buf *b, const char *if_failed);
+
 /* Raw access for codecs that fill fixed headers in place. */
 static inline void store_u16le(uint8_t *p, uint16_t v)
 {

@@ -130,10 +130,8 @@ void sql_put_without_locks(struct buf *out, const char *sql, const char *end)
 	struct lock_clauses clauses;
 
 	buf_put(out, sql, (size_t)(end - sql));
-	buf_put_u8(out, '\0');
-	if (out->failed)
+	if (buf_text(out) == NULL)
 		return;
-	out->len--;
 	sql_find_lock_clauses(&clauses, sql, end);
 	for (const struct lock_clause *c = clauses.at; c < clauses.at + clauses.count; c++)
 		memset(out->data + start + (c->text.p - sql), ' ', (size_t)(c->text.end - c->text.p));

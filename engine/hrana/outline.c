@@ -85,11 +85,10 @@ static void note_sql(struct outline *o, struct string escaped)
 	struct buf sql = {0};
 
 	put_unescaped(&sql, escaped);
-	buf_put_u8(&sql, '\0');
-	if (sql.failed)
+	if (buf_text(&sql) == NULL)
 		o->may_begin = true;
 	else
-		note_statements(o, (const char *)sql.data, (const char *)sql.data + sql.len - 1);
+		note_statements(o, (const char *)sql.data, (const char *)sql.data + sql.len);
 	buf_fini(&sql);
 }
 

@@ -180,8 +180,7 @@ static void put_rewritten(struct buf *out, const struct statement_search *all)
 
 	buf_put(out, all->text.data, all->text.len);
 	buf_put(out, prepared->sql + given_len, prepared->sql_len - given_len);
-	buf_put_u8(out, '\0');
-	out->len -= !out->failed;
+	buf_text(out);
 }
 
 static enum execution_end search_statement(struct statement_run *r, struct lock_search *search)

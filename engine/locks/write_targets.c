@@ -48,8 +48,7 @@ void write_targets_put_restricted(struct buf *out, const struct query_statement 
 	}
 	buf_put_u8(out, ' '); /* The next clause may begin without one. */
 	buf_put(out, o.where.end, (size_t)(s->sql + s->sql_len - o.where.end));
-	buf_put_u8(out, '\0');
-	out->len -= !out->failed;
+	buf_text(out);
 }
 
 /* Returns the offset of the word SELECT. */

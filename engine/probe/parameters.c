@@ -69,10 +69,9 @@ size_t parameters_finish(struct buf *sql)
 	struct sql_token t;
 	bool keeps_numbers;
 
-	buf_put_u8(sql, '\0');
-	if (sql->failed)
+	if (buf_text(sql) == NULL)
 		return 0;
-	l = (struct sql_lexer){(char *)sql->data, (char *)sql->data + --sql->len};
+	l = (struct sql_lexer){(char *)sql->data, (char *)sql->data + sql->len};
 	/* The ORDER BY of a compound must spell an expression as its result column does. */
 	keeps_numbers = sql_has_word(l.p, l.end, "ORDER") &&
 			(sql_has_word(l.p, l.end, "UNION") || sql_has_word(l.p, l.end, "EXCEPT") ||

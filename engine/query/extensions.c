@@ -86,8 +86,7 @@ static char *list_volatiles(const struct extensions *x)
 /* An extension that is linked against SQLite may define its functions without the hooks. */
 static bool are_hooked(const struct extensions *x, struct buf *hooked)
 {
-	buf_put_u8(hooked, '\0');
-	return !hooked->failed &&
+	return buf_text(hooked) != NULL &&
 	       sql_query_int(
 		   x->db, NULL,
 		   "SELECT count(*) = 0 FROM pragma_function_list WHERE instr(%Q, char(10) || name || char(10)) "

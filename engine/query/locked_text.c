@@ -68,11 +68,10 @@ enum execution_end locked_text_make(struct buf *text, struct statement_run *r, c
 	buf_clear(text);
 	sql_put_without_locks(text, given->sql, given->sql + given->sql_len);
 	buf_puts(text, is_last ? "" : ";VALUES (0)");
-	buf_put_u8(text, '\0');
-	if (text->failed)
+	if (buf_text(text) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
 	plain.sql = (const char *)text->data;
-	plain.sql_len = --text->len;
+	plain.sql_len = text->len;
 	if (r->on->conn->locker == NULL || !sql_find_lock_clauses(&clauses, given->sql, given->sql + given->sql_len))
 		return EXECUTION_DONE;
 	r->text = &plain;

@@ -153,8 +153,7 @@ const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *quali
 		return name;
 	buf_clear(qualified);
 	buf_printf(qualified, "%s.%s", table, name);
-	buf_put_u8(qualified, '\0');
-	return qualified->failed ? NULL : (const char *)qualified->data;
+	return buf_text(qualified);
 }
 
 static const char *statement_column(const void *from, size_t i)

@@ -109,8 +109,7 @@ struct query_statement run_statement(struct stream_run *run)
 	len = (size_t)(sql_statement_end(sql_skip_blank(from, end), end) - from);
 	buf_clear(&run->sql);
 	buf_put(&run->sql, from, len);
-	buf_put_u8(&run->sql, '\0');
-	return (struct query_statement){.sql = run->sql.failed ? NULL : (const char *)run->sql.data, .sql_len = len};
+	return (struct query_statement){.sql = buf_text(&run->sql), .sql_len = len};
 }
 
 struct statement_text run_text_of(const struct stream_run *run, const struct query_statement *statement)

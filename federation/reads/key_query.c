@@ -144,9 +144,8 @@ static void run_unprepared(struct remote_query *q, struct query_conn *c, const c
 
 		if (!sql_has_parameter(sql, next))
 			remote_key_query_put(&select, sql, (size_t)(next - sql));
-		buf_put_u8(&select, '\0');
-		if (!select.failed && select.len > 1) {
-			const struct query_statement s = {.sql = (const char *)select.data, .sql_len = select.len - 1};
+		if (buf_text(&select) != NULL && select.len > 0) {
+			const struct query_statement s = {.sql = (const char *)select.data, .sql_len = select.len};
 
 			run_script(q, c, &s);
 		}

@@ -127,8 +127,7 @@ static void put_statement(struct buf *out, const struct row_search *s)
 	} else {
 		buf_put(out, text.p, s->spelled.sql.len);
 	}
-	buf_put_u8(out, '\0');
-	out->len -= !out->failed;
+	buf_text(out);
 }
 
 static void put_own_query(struct buf *out, const struct row_search *s, unsigned partition)

@@ -385,10 +385,9 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	g->has_created_view = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
 	code = put_select(g, &(struct query_statement){.sql = definition, .sql_len = strlen(definition)}, true, &sql);
-	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
-		code = sql.failed ? query_error_set_memory(g->error)
-				  : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
+		code = buf_text(&sql) == NULL ? query_error_set_memory(g->error)
+					      : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
 	buf_fini(&sql);
 	return code;
 }

@@ -28,8 +28,7 @@ enum shell_status shell_report(enum shell_status status, const char *fmt, ...)
 		screen_put_escaped(&shown, message, strlen(message));
 	else
 		buf_puts(&shown, message);
-	buf_put_u8(&shown, 0);
-	fprintf(stderr, "grizzly: %s\n", shown.failed ? "out of memory" : (const char *)shown.data);
+	fprintf(stderr, "grizzly: %s\n", buf_text_or(&shown, "out of memory"));
 	buf_fini(&shown);
 	return status;
 }

@@ -248,8 +248,7 @@ static bool rows_have_key(struct rows_job *r, struct errmsg *em)
 			sql_put_name(&filled, ",", c->name);
 		}
 	}
-	buf_put_u8(&filled, '\0');
-	if (filled.failed)
+	if (buf_text(&filled) == NULL)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	has_key =
 	    has_key ||

@@ -33,9 +33,7 @@ void job_preview(struct job *job, const char *before, const void *text, size_t l
 		return;
 	progress_clear(&job->checking);
 	screen_put_escaped(&shown, text, len);
-	buf_put_u8(&shown, '\0');
-	if ((printf("%s%s%s\n", before, shown.failed ? "(out of memory)" : (const char *)shown.data, after) < 0 ||
-	     fflush(stdout) != 0) &&
+	if ((printf("%s%s%s\n", before, buf_text_or(&shown, "(out of memory)"), after) < 0 || fflush(stdout) != 0) &&
 	    errno != EPIPE && job->preview_errno == 0)
 		job->preview_errno = errno;
 	buf_fini(&shown);

@@ -179,8 +179,7 @@ static unsigned char on_tab(EditLine *editor, int)
 		return el_insertstr(editor, "\t") == 0 ? CC_REFRESH : CC_ERROR;
 	buf_put(&text, before->data, before->len);
 	buf_put(&text, line->buffer, (size_t)(line->lastchar - line->buffer));
-	buf_put_u8(&text, 0);
-	if (!text.failed)
+	if (buf_text(&text) != NULL)
 		completion_find(&c, p->input.session->client, (const char *)text.data, before->len + cursor);
 	if (!text.failed && is_input_waiting() &&
 	    !completion_is_needed(&c, (const char *)text.data, before->len + cursor))
@@ -271,8 +270,7 @@ static void take_line(struct prompt *p, const char *line)
 		return;
 	while (p->entry.len > 0 && p->entry.data[p->entry.len - 1] == '\n')
 		p->entry.len--;
-	buf_put_u8(&p->entry, 0);
-	if (!p->entry.failed && !p->input.skips)
+	if (buf_text(&p->entry) != NULL && !p->input.skips)
 		typed_history_add(&p->history, (const char *)p->entry.data);
 	drop_entry(p);
 }

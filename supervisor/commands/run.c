@@ -277,8 +277,7 @@ static enum exit_code report_running(int report_fd, const struct run_options *o,
 	buf_puts(&text, first_line);
 	if (has_settings)
 		datadir_put_ignored(&text, &o->config);
-	buf_put_u8(&text, '\0');
-	report(report_fd, EXIT_OK, text.failed ? first_line : (const char *)text.data);
+	report(report_fd, EXIT_OK, buf_text_or(&text, first_line));
 	buf_fini(&text);
 	return EXIT_OK;
 }

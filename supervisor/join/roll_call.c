@@ -107,8 +107,7 @@ static void say(const struct roll_call *r, struct gather_decision d)
 	struct buf text = {0};
 
 	describe(&text, r, d);
-	buf_put_u8(&text, '\0');
-	r->options.say(r->options.arg, text.failed ? "this host waits" : (const char *)text.data);
+	r->options.say(r->options.arg, buf_text_or(&text, "this host waits"));
 	buf_fini(&text);
 }
 

@@ -217,9 +217,8 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 	if (failure == NULL)
 		return;
 	buf_printf(&text, ": %s", failure);
-	buf_put_u8(&text, '\0');
 	entry = json_add(unreachable, host, json_new_object());
-	json_add_string(entry, SETUP_PORTS, text.failed ? "?" : (const char *)text.data);
+	json_add_string(entry, SETUP_PORTS, buf_text_or(&text, "?"));
 	json_add_bool(entry, SETUP_MASTER_NEEDS, master_needs);
 	json_add_bool(entry, SETUP_BARS_MASTER, bars_master);
 	json_add_int(entry, "count", count);

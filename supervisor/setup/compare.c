@@ -18,11 +18,10 @@ static void add_finding(struct comparison *c, const char *code, const char *subj
 {
 	struct json *finding = json_new_object();
 
-	buf_put_u8(&c->message, '\0');
 	json_add_string(finding, "code", code);
 	json_add_string(finding, "subject", subject);
 	json_add(finding, "hosts", hosts);
-	json_add_string(finding, "message", c->message.failed ? subject : (const char *)c->message.data);
+	json_add_string(finding, "message", buf_text_or(&c->message, subject));
 	json_add(c->findings, NULL, finding);
 	buf_clear(&c->message);
 }

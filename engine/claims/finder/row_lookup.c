@@ -23,8 +23,7 @@ struct row_lookup row_lookup_open(struct query_conn *c, struct buf *sql, const s
 	struct row_lookup lookup = {.cursor.rc = SQLITE_NOMEM, .conn = c, .phase = c->authorizer.phase};
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	buf_put_u8(sql, '\0');
-	if (!sql->failed) {
+	if (buf_text(sql) != NULL) {
 		sqlite3_stmt *stmt;
 
 		lookup.hash = XXH3_64bits(sql->data, sql->len);

@@ -150,8 +150,7 @@ int index_shape_open_entries(const struct index_shape *s, sqlite3 *db)
 		buf_printf(&sql, "%s" ENTRY_COLUMN "%s", i == 0 ? "PRIMARY KEY(" : ", ", (int)i,
 			   t->columns[i].is_descending ? " DESC" : "");
 	buf_puts(&sql, ")) WITHOUT ROWID");
-	buf_put_u8(&sql, '\0');
-	rc = sql.failed ? SQLITE_NOMEM : sql_imposter_create(db, s->root_page, (const char *)sql.data);
+	rc = buf_text(&sql) == NULL ? SQLITE_NOMEM : sql_imposter_create(db, s->root_page, (const char *)sql.data);
 	buf_fini(&sql);
 	return rc;
 }

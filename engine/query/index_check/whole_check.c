@@ -41,8 +41,7 @@ static int hide_automatic_indexes(struct check_run *r)
 	if (sql == NULL)
 		return rc;
 	definition_put_without_indexes(&text, sql, t->rowid_cid >= 0);
-	buf_put_u8(&text, '\0');
-	if (text.failed)
+	if (buf_text(&text) == NULL)
 		rc = SQLITE_NOMEM;
 	else if (strcmp(sql, (const char *)text.data) != 0)
 		rc = check_edit_schema(

@@ -24,8 +24,7 @@ const char *notes_option(struct buf *out, const char *option, const char *name, 
 	for (const char *p = name; *p != '\0'; p++)
 		buf_printf(out, *p == '\'' ? "'\\%c'" : "%c", *p);
 	buf_printf(out, "%s%s%s", value != NULL ? "=" : "", value != NULL ? value : "", quote);
-	buf_put_u8(out, '\0');
-	return out->failed ? NULL : (const char *)out->data;
+	return buf_text(out);
 }
 
 PRINTF_LIKE(5, 0)
