@@ -63,22 +63,15 @@ bool pgno_set_add(struct pgno_set *set, uint32_t pgno)
 	return true;
 }
 
-int pgno_compare(const void *a, const void *b)
-{
-	const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 void pgno_set_sort(struct pgno_set *set)
 {
 	if (set->count > 1)
-		qsort(set->pages, set->count, sizeof(*set->pages), pgno_compare);
+		qsort(set->pages, set->count, sizeof(*set->pages), compare_u32);
 }
 
 size_t pgno_set_rank(const struct pgno_set *set, uint32_t pgno)
 {
-	const uint32_t *member = bsearch(&pgno, set->pages, set->count, sizeof(*set->pages), pgno_compare);
+	const uint32_t *member = bsearch(&pgno, set->pages, set->count, sizeof(*set->pages), compare_u32);
 
 	assert(member != NULL);
 	return (size_t)(member - set->pages);

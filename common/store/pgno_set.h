@@ -28,8 +28,6 @@ void pgno_set_clear(struct pgno_set *set); /* keeps the memory */
 bool pgno_set_add(struct pgno_set *set, uint32_t pgno) MUST_CHECK;
 bool pgno_set_has(const struct pgno_set *set, uint32_t pgno);
 
-/* For qsort() and bsearch() of page numbers, or of structs that begin with one. */
-int pgno_compare(const void *a, const void *b);
 void pgno_set_sort(struct pgno_set *set);
 /* The position of a member in a sorted set. */
 size_t pgno_set_rank(const struct pgno_set *set, uint32_t pgno);

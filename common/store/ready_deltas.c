@@ -7,7 +7,6 @@
 
 #include "common/base/array.h"
 #include "common/store/checksum.h"
-#include "common/store/pgno_set.h"
 #include "common/wal/page_delta.h"
 
 bool ready_deltas_add(struct ready_deltas *d, uint32_t pgno, const uint8_t *old, const uint8_t *page)
@@ -34,7 +33,7 @@ bool ready_deltas_take(struct ready_deltas *d, uint32_t pgno, uint64_t old_hash,
 		       struct ready_delta *out)
 {
 	struct ready_delta *item =
-	    d->count > 0 ? bsearch(&pgno, d->items, d->count, sizeof(*d->items), pgno_compare) : NULL;
+	    d->count > 0 ? bsearch(&pgno, d->items, d->count, sizeof(*d->items), compare_u32) : NULL;
 
 	if (item == NULL || item->image == NULL || item->old_hash != old_hash ||
 	    memcmp(item->image, page, WAL_PAGE_SIZE) != 0)
