@@ -6,6 +6,7 @@
  */
 #include "partition/write/rewrite_priv.h"
 
+#include "common/base/words.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "common/sql/plain/plain.h"
@@ -245,12 +246,8 @@ static bool find_nesting(struct rewrite *r, bool *nests)
 	    r, sql != NULL ? read_cache_put_rows(r->reader->planner->reads, r->conn->db, sql, &texts) : SQLITE_NOMEM);
 
 	*nests = !is_copied && (nests_column(r, r->form.upsert) || nests_column(r, r->form.returning));
-	for (size_t at = 0; ok && !*nests && at < texts.len;) {
-		const char *text = (const char *)texts.data + at;
-
+	for (const char *text = NULL; ok && !*nests && (text = names_next(&texts, text)) != NULL;)
 		*nests = nests_column(r, (struct sql_lexer){text, text + strlen(text)});
-		at += strlen(text) + 1;
-	}
 	sqlite3_free(sql);
 	buf_fini(&texts);
 	return ok;

@@ -8,6 +8,7 @@
 
 #include <xxhash.h>
 
+#include "common/base/words.h"
 #include "common/sql/module.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/table_walk.h"
@@ -417,12 +418,9 @@ static void note_table(struct query_conn *c, struct buf *list, const char *table
 {
 	const struct conn_group *g = c->group;
 
-	if (!g->has_ddl || c->commits_prepared || !catalog_has_others(g->catalog))
-		return;
-	for (size_t at = 0; at < list->len; at += strlen((const char *)list->data + at) + 1)
-		if (strcmp((const char *)list->data + at, table) == 0)
-			return;
-	buf_put(list, table, strlen(table) + 1);
+	if (g->has_ddl && !c->commits_prepared && catalog_has_others(g->catalog) &&
+	    !names_have(list, table, strlen(table)))
+		buf_put(list, table, strlen(table) + 1);
 }
 
 void group_note_write(struct query_conn *c, const char *table)
@@ -434,14 +432,6 @@ void group_note_change(struct query_conn *c, const char *table)
 {
 	if (!c->scope.switched[SWITCH_FOREIGN_KEYS])
 		note_table(c, &c->group->changed, table);
-}
-
-static bool has_table(const struct buf *list, const char *table)
-{
-	for (size_t at = 0; at < list->len; at += strlen((const char *)list->data + at) + 1)
-		if (sqlite3_stricmp((const char *)list->data + at, table) == 0)
-			return true;
-	return false;
 }
 
 /* Takes a refusal out of *error. */
@@ -459,7 +449,7 @@ static void note_misuse(struct query_conn *c, const char *name, bool is_trigger,
 
 static void check_used_index(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	if (!has_table(&c->group->written, row[0]))
+	if (!names_have(&c->group->written, row[0], strlen(row[0])))
 		return;
 	refuse_table(c, row, error);
 	note_misuse(c, row[2], false, error);
@@ -476,7 +466,7 @@ static void check_one_trigger(struct query_conn *c, const char *const *row, stru
 
 static void check_used_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	if (!has_table(&c->group->written, row[1]))
+	if (!names_have(&c->group->written, row[1], strlen(row[1])))
 		return;
 	check_one_trigger(c, row, error);
 	note_misuse(c, row[0], true, error);
@@ -500,7 +490,7 @@ static void recheck_trigger(struct query_conn *c, const char *const *row, struct
 /* The partition of a parent row may not have seen its children. Other uses of such a foreign key fail, or are right. */
 static void check_used_foreign_key(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	for (size_t i = 0; i < 2 && has_table(&c->group->changed, row[1]); i++) {
+	for (size_t i = 0; i < 2 && names_have(&c->group->changed, row[1], strlen(row[1])); i++) {
 		check_foreign_key(c, row, error);
 		note_misuse(c, row[i], false, error);
 	}
