@@ -37,9 +37,7 @@
 struct tail {
 	struct wal_record first, last;
 	uint64_t bytes;
-	uint64_t changing; /* records that hold pages */
-	uint32_t pgno_max;
-	uint8_t *changed; /* a bit for each page; owned */
+	struct pgno_set changed;
 };
 
 /* ---- the tail */
@@ -51,7 +49,6 @@ static enum db_err read_tail(const struct salvage *s, uint64_t last_lsn, struct 
 	enum db_err err = DB_OK;
 	uint64_t lsn;
 
-	memset(t, 0, sizeof(*t));
 	for (lsn = s->keep_lsn + 1; lsn <= last_lsn; lsn++) {
 		err = wal_read(wal, lsn, &r, em);
 		if (err != DB_OK)
@@ -59,31 +56,11 @@ static enum db_err read_tail(const struct salvage *s, uint64_t last_lsn, struct 
 		t->first = lsn == s->keep_lsn + 1 ? r : t->first;
 		t->last = r;
 		t->bytes += WAL_RECORD_HEADER_SIZE + r.payload_len;
-		t->changing += r.page_count > 0;
-		if (r.page_count > 0 && wal_record_pgno(&r, r.page_count - 1) > t->pgno_max)
-			t->pgno_max = wal_record_pgno(&r, r.page_count - 1);
+		for (uint32_t i = 0; i < r.page_count; i++)
+			if (!pgno_set_add(&t->changed, wal_record_pgno(&r, i)))
+				return errmsg_set(em, DB_NOMEM, "no memory for a page map");
 	}
 	return DB_OK;
-}
-
-static enum db_err mark_changed(const struct salvage *s, struct tail *t, struct errmsg *em)
-{
-	struct wal_record r;
-	enum db_err err = DB_OK;
-	uint64_t lsn;
-	uint32_t i, pgno;
-
-	t->changed = calloc((size_t)t->pgno_max / 8 + 1, 1);
-	if (t->changed == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for a page map");
-	for (lsn = t->first.lsn; lsn <= t->last.lsn && err == DB_OK; lsn++) {
-		err = wal_read(store_wal(s->store), lsn, &r, em);
-		for (i = 0; err == DB_OK && i < r.page_count; i++) {
-			pgno = wal_record_pgno(&r, i);
-			t->changed[pgno / 8] |= (uint8_t)(1u << pgno % 8);
-		}
-	}
-	return err;
 }
 
 /* ---- files */
@@ -170,12 +147,11 @@ static struct json *header_json(const struct salvage *s, const struct tail *t, c
 				const char *why_incomplete)
 {
 	struct json *to = json_new_object();
-	char cluster[33], checksum[17];
+	char checksum[17];
 
-	hex_format(cluster, s->cluster_id, 16);
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, t->last.checksum);
 	json_add_int(to, "salvage", 1);
-	json_add_string(to, "cluster", cluster);
+	json_add_string(to, "cluster", hex_id(s->cluster_id).text);
 	json_add_string(to, "node", s->node_id);
 	add_time(to, "time", clock_wall_us());
 	json_add_string(to, "reason", s->reason);
@@ -222,12 +198,9 @@ static enum db_err write_header(int fd, const struct salvage *s, const struct ta
 static enum db_err compare(const struct salvage *s, struct tail *t, struct salvage_diff *d, struct errmsg *em)
 {
 	const struct schema_conn_options options = {.extensions = s->extensions};
-	enum db_err err = mark_changed(s, t, em);
+	enum db_err err = store_open_reader_at(s->store, s->keep_lsn, &d->before, em);
 
-	d->changed = t->changed;
-	d->changed_max = t->pgno_max;
-	if (err == DB_OK)
-		err = store_open_reader_at(s->store, s->keep_lsn, &d->before, em);
+	d->changed = &t->changed;
 	if (err == DB_OK)
 		err = store_open_reader_at(s->store, t->last.lsn, &d->after, em);
 	if (err == DB_OK)
@@ -345,19 +318,14 @@ static enum db_err keep_tail(const struct salvage *s, struct tail *t, const char
 
 enum db_err salvage_keep(const struct salvage *s, bool *kept, struct errmsg *em)
 {
-	uint64_t last_lsn = store_tip_lsn(s->store);
 	char dir[PATH_SIZE];
-	struct tail t;
-	enum db_err err;
+	struct tail t = {0};
+	enum db_err err = read_tail(s, store_tip_lsn(s->store), &t, em);
 
-	*kept = false;
-	err = read_tail(s, last_lsn, &t, em);
-	if (err != DB_OK || t.changing == 0)
-		return err;
 	snprintf(dir, sizeof(dir), "%.500s" SALVAGE_SUFFIX, s->dir);
-	*kept = true;
-	if (!is_kept(dir, &t))
+	*kept = err == DB_OK && t.changed.count > 0;
+	if (*kept && !is_kept(dir, &t))
 		err = keep_tail(s, &t, dir, em);
-	free(t.changed);
+	pgno_set_fini(&t.changed);
 	return err;
 }

@@ -393,7 +393,7 @@ static void end_reading(sqlite3 *db)
 static enum db_err find_changed_pages(struct run *r)
 {
 	struct salvage_diff *d = r->d;
-	uint32_t pgno, max;
+	uint32_t max;
 	enum db_err err = changed_rows_create(&r->before, d->before, &r->changed, NULL, d->deadline_ms, r->em);
 
 	if (err == DB_OK)
@@ -406,9 +406,9 @@ static enum db_err find_changed_pages(struct run *r)
 	err = page_set_init(&r->changed, max, r->em);
 	if (err == DB_OK)
 		err = page_set_init(&r->long_values, max, r->em);
-	for (pgno = 1; err == DB_OK && pgno <= max && pgno <= d->changed_max; pgno++)
-		if ((d->changed[pgno / 8] >> pgno % 8 & 1) != 0)
-			page_set_add(&r->changed, pgno);
+	for (size_t i = 0; err == DB_OK && i < d->changed->count; i++)
+		if (d->changed->pages[i] <= max)
+			page_set_add(&r->changed, d->changed->pages[i]);
 	return err == DB_OK ? changed_rows_sort_pages(r->after, r->em) : err;
 }
 

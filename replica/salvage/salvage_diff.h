@@ -21,12 +21,12 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/store/pgno_set.h"
 
 struct salvage_diff {
 	sqlite3 *before;
 	sqlite3 *after;
-	const uint8_t *changed; /* a bit for each page number that differs, page 1 being bit 1; borrowed */
-	uint32_t changed_max;   /* the highest page number it has a bit for */
+	const struct pgno_set *changed; /* the pages that differ; borrowed */
 	uint64_t deadline_ms;   /* clock_mono_ms() */
 	uint64_t bytes_max;     /* of all lines */
 	enum db_err (*write)(void *arg, const void *bytes, size_t len, struct errmsg *em);

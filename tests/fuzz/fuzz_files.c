@@ -328,19 +328,18 @@ static enum db_err ignore(void *arg, const void *bytes, size_t len, struct errms
 /* What a deposed master does before it cuts its log: it reads tables page by page. */
 static void salvage(struct store *s, uint64_t from_lsn)
 {
-	static uint8_t all_pages[64]; /* more than the store has */
-	struct salvage_diff d = {.changed = all_pages,
-				 .changed_max = 8 * sizeof(all_pages) - 1,
-				 .deadline_ms = clock_mono_ms() + 5000,
-				 .bytes_max = 1 << 20,
-				 .write = ignore};
+	struct pgno_set all_pages = {0};
+	struct salvage_diff d = {
+	    .changed = &all_pages, .deadline_ms = clock_mono_ms() + 5000, .bytes_max = 1 << 20, .write = ignore};
 	struct errmsg em = {0};
 
-	memset(all_pages, 0xff, sizeof(all_pages));
+	for (uint32_t pgno = 1; pgno < 512; pgno++) /* more than the store has */
+		FUZZ_CHECK(pgno_set_add(&all_pages, pgno));
 	if (store_open_reader_at(s, from_lsn, &d.before, &em) == DB_OK &&
 	    store_open_reader_at(s, store_tip_lsn(s), &d.after, &em) == DB_OK)
 		FUZZ_CHECK(salvage_diff(&d, &em) == DB_OK || em.text[0] != '\0');
 	FUZZ_CHECK(sqlite3_close(d.before) == SQLITE_OK && sqlite3_close(d.after) == SQLITE_OK);
+	pgno_set_fini(&all_pages);
 }
 
 static void check_open_store(const char *dir)

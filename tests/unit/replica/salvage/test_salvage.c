@@ -420,8 +420,7 @@ static enum db_err count_bytes(void *arg, const void *bytes, size_t len, struct 
 static void the_comparison_is_bounded(void)
 {
 	struct salvage_diff d = {.deadline_ms = 0, .bytes_max = UINT64_MAX, .write = count_bytes};
-	static const uint8_t changed[16] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
-					    0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
+	struct pgno_set changed = {0};
 	struct errmsg em = {0};
 	uint64_t written = 0;
 	struct kept k;
@@ -431,8 +430,9 @@ static void the_comparison_is_bounded(void)
 	mark(&k);
 	SQL(k.f.w, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20000) INSERT INTO t "
 		   "SELECT 'row ' || i FROM n");
-	d.changed = changed;
-	d.changed_max = 127;
+	for (uint32_t pgno = 1; pgno < 128; pgno++)
+		CU_ASSERT(pgno_set_add(&changed, pgno));
+	d.changed = &changed;
 	d.arg = &written;
 	UNIT_OK(store_open_reader_at(k.f.s, k.s.keep_lsn, &d.before, &em), &em);
 	UNIT_OK(store_open_reader_at(k.f.s, store_tip_lsn(k.f.s), &d.after, &em), &em);
@@ -448,6 +448,7 @@ static void the_comparison_is_bounded(void)
 	UNIT_OK(salvage_diff(&d, &em), &em);
 	CU_ASSERT_EQUAL(d.inserts, 20000);
 	CU_ASSERT(written > 20000 * 40);
+	pgno_set_fini(&changed);
 	CU_ASSERT_EQUAL(sqlite3_close(d.before), SQLITE_OK);
 	CU_ASSERT_EQUAL(sqlite3_close(d.after), SQLITE_OK);
 	end(&k);
