@@ -233,7 +233,7 @@ static void unindex_after(struct store *s, uint64_t keep_lsn)
 	pthread_mutex_unlock(&s->lock);
 	for (c = cut; c != NULL; c = c->next)
 		for (i = 0; i < c->version_count; i++)
-			page_index_drop_after(s->index, c->versions[i].pgno, keep_lsn);
+			page_index_drop_after(&s->index, c->versions[i].pgno, keep_lsn);
 	if (cut != NULL)
 		limbo_add(s, cut);
 }

@@ -31,7 +31,7 @@ struct change *change_create(struct store *s, const struct wal_record *r)
 {
 	struct change *c;
 
-	if (!sums_reserve(s->sums, r->db_size_pages) || !page_index_reserve(s->index, r->db_size_pages))
+	if (!sums_reserve(&s->sums, r->db_size_pages) || !page_index_reserve(&s->index, r->db_size_pages))
 		return NULL;
 	c = calloc(1, sizeof(*c) + r->page_count * sizeof(c->versions[0]));
 	if (c != NULL)
@@ -107,7 +107,7 @@ uint64_t store_hash_before(struct store *s, uint32_t pgno)
 {
 	if (pgno > s->applied.db_size_pages)
 		return 0;
-	return store_page_hash(s, pgno, page_index_find(s->index, pgno, UINT64_MAX));
+	return store_page_hash(s, pgno, page_index_find(&s->index, pgno, UINT64_MAX));
 }
 
 const uint8_t *store_page_before(struct store *s, uint32_t pgno)
@@ -118,7 +118,7 @@ const uint8_t *store_page_before(struct store *s, uint32_t pgno)
 		return checksum_zero_page();
 	page = store_checked_page(s, pgno, UINT64_MAX, CHECK_UNNOTED);
 	if (page == NULL)
-		store_mark_damaged(s, pgno, page_index_find(s->index, pgno, UINT64_MAX));
+		store_mark_damaged(s, pgno, page_index_find(&s->index, pgno, UINT64_MAX));
 	return page;
 }
 
@@ -172,7 +172,7 @@ void change_index(struct store *s, struct change *c, const struct wal_record *r)
 	    (struct snapshot_header){{r->term, r->lsn}, r->checksum, r->db_checksum, r->db_size_pages, r->time_us};
 	for (uint32_t i = 0; i < c->version_count; i++) {
 		c->versions[i].lsn = c->after.pos.lsn;
-		page_index_push(s->index, &c->versions[i]);
+		page_index_push(&s->index, &c->versions[i]);
 	}
 	pthread_mutex_lock(&s->lock);
 	assert(c->after.pos.lsn == s->applied.pos.lsn + 1);

@@ -79,7 +79,7 @@ static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 	cp->sum_blocks = calloc(size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
 	ok = ok && cp->writes != NULL && cp->sum_blocks != NULL;
 	for (size_t i = 0; i < changed.count && ok; i++)
-		add_write(cp, page_index_find(cp->s->index, changed.pages[i], cp->target_lsn));
+		add_write(cp, page_index_find(&cp->s->index, changed.pages[i], cp->target_lsn));
 	pgno_set_fini(&changed);
 	return ok ? DB_OK : errmsg_set(em, DB_NOMEM, "no memory for a checkpoint");
 }
@@ -143,12 +143,12 @@ static void set_sums(struct checkpoint *cp, uint32_t old_size_pages)
 
 	for (i = 0; i < cp->write_count; i++) {
 		pgno = cp->writes[i].pgno;
-		sums_set(s->sums, pgno, store_sum_at(s, pgno, cp->target_lsn));
-		atomic_store_explicit(SUMS_AT(s->sums, checked, pgno), 0, memory_order_relaxed);
+		sums_set(&s->sums, pgno, store_sum_at(s, pgno, cp->target_lsn));
+		atomic_store_explicit(SUMS_AT(&s->sums, checked, pgno), 0, memory_order_relaxed);
 		cp->sum_blocks[(pgno - 1) / SUMS_BLOCK_PAGES] = true;
 	}
 	for (pgno = cp->target->after.db_size_pages + 1; pgno <= old_size_pages; pgno++)
-		sums_set(s->sums, pgno, 0);
+		sums_set(&s->sums, pgno, 0);
 }
 
 static enum db_err write_base(struct checkpoint *cp, struct errmsg *em)
@@ -175,7 +175,7 @@ static enum db_err write_meta(struct checkpoint *cp, struct errmsg *em)
 
 	meta_set_checkpoint(&m, &c->after);
 	m.page1_hash =
-	    c->after.db_size_pages == 0 ? 0 : store_page_hash(s, 1, page_index_find(s->index, 1, c->after.pos.lsn));
+	    c->after.db_size_pages == 0 ? 0 : store_page_hash(s, 1, page_index_find(&s->index, 1, c->after.pos.lsn));
 	return store_write_meta(s, &m, em);
 }
 
@@ -191,7 +191,7 @@ static void retire_versions(struct checkpoint *cp)
 	atomic_store(&s->checkpoint_page_bytes, cp->target->page_bytes_end);
 	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
 		for (i = 0; i < c->version_count; i++)
-			page_index_drop_upto(s->index, c->versions[i].pgno, cp->target_lsn);
+			page_index_drop_upto(&s->index, c->versions[i].pgno, cp->target_lsn);
 	if (s->recycled != NULL && s->recycled->after.pos.lsn <= cp->target_lsn)
 		s->recycled = NULL;
 	pthread_mutex_lock(&s->lock);

@@ -31,7 +31,7 @@ static void redo(uint8_t *page, const struct version *v)
 /* Pinned at pinned_lsn, under copy_lock. */
 static bool find_version(struct store *s, uint32_t pgno, uint64_t hash, uint64_t pinned_lsn, uint8_t *out)
 {
-	const struct version *v = page_index_find(s->index, pgno, UINT64_MAX);
+	const struct version *v = page_index_find(&s->index, pgno, UINT64_MAX);
 	struct buf chain = {0}; /* of pointers to versions, newest first */
 	bool found = false, has_image = true;
 
@@ -72,7 +72,7 @@ static void copy_sums(struct store *s, uint32_t pgno, uint64_t lsn, struct buf *
 	if (pin == NULL)
 		return;
 	snapshots_pin_memory(&s->snapshots, pin);
-	for (; sums_has(s->sums, pgno) && out->len < COPY_BYTES_MAX && !out->failed; pgno++)
+	for (; sums_has(&s->sums, pgno) && out->len < COPY_BYTES_MAX && !out->failed; pgno++)
 		buf_put_u64le(out, store_sum_at(s, pgno, lsn));
 	snapshots_slot_release(pin);
 }
@@ -82,7 +82,7 @@ void store_copy(struct store *s, const struct copy_request *request, struct buf 
 	uint32_t pgno = (uint32_t)request->number;
 	uint8_t page[WAL_PAGE_SIZE];
 
-	if (pgno != request->number || !sums_has(s->sums, pgno))
+	if (pgno != request->number || !sums_has(&s->sums, pgno))
 		return;
 	if (request->kind == COPY_PAGE && store_copy_page(s, pgno, request->detail, page))
 		buf_put(out, page, sizeof(page));

@@ -13,7 +13,7 @@ static bool has_damage(struct store *s, sqlite3_stmt *pages, const sqlite3_value
 	while (!is_marked && !atomic_load(cancelled) && sqlite3_step(pages) == SQLITE_ROW) {
 		const uint32_t pgno = (uint32_t)sqlite3_column_int64(pages, 0);
 
-		is_marked = pgno > 0 && sums_has(s->sums, pgno) && atomic_load(SUMS_AT(s->sums, damage, pgno)) != 0;
+		is_marked = pgno > 0 && sums_has(&s->sums, pgno) && atomic_load(SUMS_AT(&s->sums, damage, pgno)) != 0;
 	}
 	return sqlite3_reset(pages) != SQLITE_OK || is_marked;
 }

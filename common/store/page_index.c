@@ -10,40 +10,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define LEAF_BITS 14
-#define LEAF_SIZE ((uint32_t)1 << LEAF_BITS)
-#define ROOT_SIZE ((PAGE_INDEX_PGNO_MAX >> LEAF_BITS) + 1)
+#define LEAF_SIZE ((uint32_t)1 << PAGE_INDEX_LEAF_BITS)
 
-typedef struct version *_Atomic version_head;
-
-struct page_index {
-	version_head *_Atomic root[ROOT_SIZE]; /* each NULL or LEAF_SIZE heads */
-};
-
-struct page_index *page_index_create(void)
+void page_index_fini(struct page_index *ix)
 {
-	return calloc(1, sizeof(struct page_index));
-}
-
-void page_index_free(struct page_index *ix)
-{
-	uint32_t i;
-
-	if (ix == NULL)
-		return;
-	for (i = 0; i < ROOT_SIZE; i++)
+	for (uint32_t i = 0; i < PAGE_INDEX_ROOT_SIZE; i++)
 		free(atomic_load_explicit(&ix->root[i], memory_order_relaxed));
-	free(ix);
 }
 
-static version_head *head_of(struct page_index *ix, uint32_t pgno)
+static version_head *head_of(const struct page_index *ix, uint32_t pgno)
 {
-	version_head *leaf = atomic_load_explicit(&ix->root[pgno >> LEAF_BITS], memory_order_acquire);
+	version_head *leaf = atomic_load_explicit(&ix->root[pgno >> PAGE_INDEX_LEAF_BITS], memory_order_acquire);
 
 	return leaf == NULL ? NULL : &leaf[pgno & (LEAF_SIZE - 1)];
 }
 
-struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t max_lsn)
+struct version *page_index_find(const struct page_index *ix, uint32_t pgno, uint64_t max_lsn)
 {
 	version_head *head = head_of(ix, pgno);
 	struct version *v;
@@ -59,7 +41,7 @@ struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t m
 bool page_index_reserve(struct page_index *ix, uint32_t size_pages)
 {
 	assert(size_pages <= PAGE_INDEX_PGNO_MAX);
-	for (uint32_t i = 0; i <= size_pages >> LEAF_BITS; i++) {
+	for (uint32_t i = 0; i <= size_pages >> PAGE_INDEX_LEAF_BITS; i++) {
 		if (ix->root[i] == NULL)
 			ix->root[i] = calloc(LEAF_SIZE, sizeof(version_head));
 		if (ix->root[i] == NULL)

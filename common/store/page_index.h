@@ -16,7 +16,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PAGE_INDEX_PGNO_MAX ((uint32_t)1 << 28) /* 1 TiB of 4 KiB pages */
+#define PAGE_INDEX_PGNO_MAX  ((uint32_t)1 << 28) /* 1 TiB of 4 KiB pages */
+#define PAGE_INDEX_LEAF_BITS 14
+#define PAGE_INDEX_ROOT_SIZE ((PAGE_INDEX_PGNO_MAX >> PAGE_INDEX_LEAF_BITS) + 1)
 
 /* One page as one record wrote it. */
 struct version {
@@ -31,13 +33,17 @@ struct version {
 	_Atomic uint32_t checked; /* when a query last verified it: see repair.c */
 };
 
-struct page_index;
+typedef struct version *_Atomic version_head;
 
-struct page_index *page_index_create(void);  /* NULL: out of memory */
-void page_index_free(struct page_index *ix); /* NULL is fine; does not touch versions */
+/* All zero at first. */
+struct page_index {
+	version_head *_Atomic root[PAGE_INDEX_ROOT_SIZE]; /* each NULL or a leaf of heads */
+};
+
+void page_index_fini(struct page_index *ix); /* does not touch versions */
 
 /* The newest version with lsn <= max_lsn; NULL: none. 1 <= pgno <= PAGE_INDEX_PGNO_MAX. Any thread that holds a pin. */
-struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t max_lsn);
+struct version *page_index_find(const struct page_index *ix, uint32_t pgno, uint64_t max_lsn);
 
 /* Makes room for the pages up to size_pages, so that a push cannot fail. Owner thread. False: out of memory. */
 bool page_index_reserve(struct page_index *ix, uint32_t size_pages);

@@ -60,8 +60,8 @@ static void compute_next(struct store *s)
 	uint8_t *pages = base_file_read_disk(&s->base, s->computed_pages + 1, STORE_SCRUB_PAGES, &count);
 
 	for (i = 0; i < count; i++)
-		if (sums_get(s->sums, ++s->computed_pages) == 0)
-			sums_set(s->sums, s->computed_pages,
+		if (sums_get(&s->sums, ++s->computed_pages) == 0)
+			sums_set(&s->sums, s->computed_pages,
 				 checksum_page(s->computed_pages, pages + (size_t)i * WAL_PAGE_SIZE));
 	free(pages);
 	if (s->computed_pages >= size)
@@ -74,7 +74,7 @@ enum db_err store_load_sums(struct store *s, struct errmsg *em)
 	struct snapshot_header visible, tip;
 
 	get_states(s, &visible, &tip);
-	s->sums_unsaved = !sums_load(s->sums, s->dir, size);
+	s->sums_unsaved = !sums_load(&s->sums, s->dir, size);
 	if (residue(s, &visible) == 0) {
 		atomic_store(&s->sums_state, STORE_SUMS_PROVED);
 		return DB_OK;
@@ -82,7 +82,7 @@ enum db_err store_load_sums(struct store *s, struct errmsg *em)
 	log_info("store: computes the checksums of %u pages, as %s/main.sums is missing or outdated", size, s->dir);
 	s->sums_unsaved = true;
 	for (pgno = 1; pgno <= size; pgno++)
-		sums_set(s->sums, pgno, 0);
+		sums_set(&s->sums, pgno, 0);
 	while (s->sums_state == STORE_SUMS_MISSING && (size <= AT_ONCE_PAGES || s->needs_scrub)) {
 		before = s->computed_pages;
 		compute_next(s);
@@ -114,8 +114,8 @@ static enum copy_verdict take_sums(void *arg, unsigned, const uint8_t *bytes, si
 	for (at = 0; at + 8 <= len && c->request.number <= c->tip.db_size_pages; at += 8) {
 		struct difference d = {.pgno = (uint32_t)c->request.number++};
 
-		d.change = sums_get(c->s->sums, d.pgno) ^ load_u64le(bytes + at);
-		if (d.change != 0 && page_index_find(c->s->index, d.pgno, c->tip.pos.lsn) == NULL)
+		d.change = sums_get(&c->s->sums, d.pgno) ^ load_u64le(bytes + at);
+		if (d.change != 0 && page_index_find(&c->s->index, d.pgno, c->tip.pos.lsn) == NULL)
 			buf_put(&c->differences, &d, sizeof(d));
 	}
 	return at > 0 ? COPY_ENOUGH : COPY_NEXT;
@@ -156,7 +156,7 @@ static void adopt(struct store *s, const struct snapshot_header *tip, const stru
 		return;
 	for (i = 0; i < count; i++)
 		if (all == wanted.sum || (c.members >> i & 1) != 0) {
-			sums_set(s->sums, d[i].pgno, sums_get(s->sums, d[i].pgno) ^ d[i].change);
+			sums_set(&s->sums, d[i].pgno, sums_get(&s->sums, d[i].pgno) ^ d[i].change);
 			store_mark_damaged(s, d[i].pgno, NULL);
 		}
 	store_prove_sums(s);
@@ -216,7 +216,7 @@ void store_save_sums(struct store *s, const bool *blocks)
 		s->sums_unsaved = true;
 		return;
 	}
-	err = sums_save(s->sums, s->dir, atomic_load(&s->base.size_pages), s->sums_unsaved ? NULL : blocks, &em);
+	err = sums_save(&s->sums, s->dir, atomic_load(&s->base.size_pages), s->sums_unsaved ? NULL : blocks, &em);
 	if (err != DB_OK && !s->sums_failed)
 		log_warn("store: %s; trying again with the next checkpoint", em.text);
 	s->sums_unsaved = s->sums_failed = err != DB_OK;

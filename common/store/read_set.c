@@ -45,7 +45,7 @@ static uint64_t hash_settings(struct store *s, struct snapshot at)
 
 static uint64_t hash_page(struct store *s, struct snapshot at, uint32_t pgno)
 {
-	return pgno <= at.db_size_pages ? store_page_hash(s, pgno, page_index_find(s->index, pgno, at.lsn)) : 0;
+	return pgno <= at.db_size_pages ? store_page_hash(s, pgno, page_index_find(&s->index, pgno, at.lsn)) : 0;
 }
 
 void read_set_restart(struct db_file *f)

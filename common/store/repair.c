@@ -38,7 +38,7 @@ void store_mark_damaged(struct store *s, uint32_t pgno, const struct version *v)
 	uint8_t none = 0, damage = DAMAGE_FOUND | (v != NULL && v->delta == NULL ? DAMAGE_IN_LOG : 0);
 	char name[PAGE_NAME_MAX];
 
-	if (!atomic_compare_exchange_strong(SUMS_AT(s->sums, damage, pgno), &none, damage))
+	if (!atomic_compare_exchange_strong(SUMS_AT(&s->sums, damage, pgno), &none, damage))
 		return;
 	atomic_store(&s->last_damaged_pgno, pgno);
 	if (atomic_fetch_add(&s->damaged_pages, 1) >= DAMAGE_LOGGED_MAX)
@@ -49,7 +49,7 @@ void store_mark_damaged(struct store *s, uint32_t pgno, const struct version *v)
 
 void store_mark_repaired(struct store *s, uint32_t pgno)
 {
-	unsigned damage = atomic_exchange(SUMS_AT(s->sums, damage, pgno), 0);
+	unsigned damage = atomic_exchange(SUMS_AT(&s->sums, damage, pgno), 0);
 	char name[PAGE_NAME_MAX];
 
 	if (damage == 0)
@@ -64,8 +64,8 @@ uint32_t store_next_damaged(struct store *s, uint32_t after)
 {
 	uint32_t pgno;
 
-	for (pgno = after + 1; atomic_load(&s->damaged_pages) > 0 && sums_has(s->sums, pgno); pgno++)
-		if (atomic_load_explicit(SUMS_AT(s->sums, damage, pgno), memory_order_relaxed) != 0)
+	for (pgno = after + 1; atomic_load(&s->damaged_pages) > 0 && sums_has(&s->sums, pgno); pgno++)
+		if (atomic_load_explicit(SUMS_AT(&s->sums, damage, pgno), memory_order_relaxed) != 0)
 			return pgno;
 	return 0;
 }
@@ -83,7 +83,7 @@ void store_get_damage(struct store *s, struct store_damage *out)
 			 "%s/main.db is damaged, and without valid checksums in main.sums the page is not known",
 			 s->dir);
 	} else if (pgno != 0) {
-		name_page(s, pgno, atomic_load(SUMS_AT(s->sums, damage, pgno)), name);
+		name_page(s, pgno, atomic_load(SUMS_AT(&s->sums, damage, pgno)), name);
 		snprintf(out->text, sizeof(out->text), "%s is damaged (damaged pages: %u)", name, out->pages);
 	}
 }
@@ -95,7 +95,7 @@ uint64_t store_page_hash(struct store *s, uint32_t pgno, const struct version *v
 	if (v != NULL)
 		return v->hash;
 	if (atomic_load(&s->sums_state) == STORE_SUMS_PROVED)
-		return sums_get(s->sums, pgno);
+		return sums_get(&s->sums, pgno);
 	return checksum_page(pgno, base_file_page(&s->base, pgno));
 }
 
@@ -105,12 +105,12 @@ bool store_page_is_intact(struct store *s, uint32_t pgno, const struct version *
 
 	if (v == NULL && state != STORE_SUMS_PROVED)
 		return state == STORE_SUMS_MISSING;
-	return checksum_verify(pgno, page, v != NULL ? v->hash : sums_get(s->sums, pgno));
+	return checksum_verify(pgno, page, v != NULL ? v->hash : sums_get(&s->sums, pgno));
 }
 
 const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, enum page_check how)
 {
-	struct version *v = page_index_find(s->index, pgno, lsn);
+	struct version *v = page_index_find(&s->index, pgno, lsn);
 	const uint8_t *page = v != NULL ? v->data : base_file_page(&s->base, pgno);
 	_Atomic uint32_t *checked;
 	uint32_t now, last, at;
@@ -121,7 +121,7 @@ const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, 
 	 * one below overlap. */
 	__builtin_prefetch(page);
 	__builtin_prefetch(page + 64);
-	checked = v != NULL ? &v->checked : SUMS_AT(s->sums, checked, pgno);
+	checked = v != NULL ? &v->checked : SUMS_AT(&s->sums, checked, pgno);
 	now = (uint32_t)(clock_coarse_ms() / TICK_MS) + CHECK_TICKS * (1 + atomic_load(&s->checks_forgotten));
 	last = atomic_load_explicit(checked, memory_order_relaxed);
 	if (how == CHECK_IF_DUE && now - last < CHECK_TICKS)
@@ -228,7 +228,7 @@ bool store_repair_locally(struct store *s, const struct version *v)
 
 static bool is_lost(struct store *s, uint32_t pgno)
 {
-	return (atomic_load(SUMS_AT(s->sums, damage, pgno)) & DAMAGE_LOST) != 0;
+	return (atomic_load(SUMS_AT(&s->sums, damage, pgno)) & DAMAGE_LOST) != 0;
 }
 
 bool store_repair_page(struct store *s, uint32_t pgno, const struct version *v, uint8_t *out)
@@ -243,7 +243,7 @@ bool store_repair_page(struct store *s, uint32_t pgno, const struct version *v, 
 		store_mark_damaged(s, pgno, v);
 		found = find_copy(s, pgno, store_page_hash(s, pgno, v), COPY_AGAIN, out);
 		if (!found)
-			atomic_fetch_or(SUMS_AT(s->sums, damage, pgno), DAMAGE_LOST);
+			atomic_fetch_or(SUMS_AT(&s->sums, damage, pgno), DAMAGE_LOST);
 		/* An image was made from a damaged page in a file. That one is left to store_repair_next(). */
 		else if (write_in_place(s, pgno, v, out) && (v == NULL || v->delta == NULL))
 			store_mark_repaired(s, pgno);

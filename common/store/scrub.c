@@ -12,8 +12,8 @@
 /* Under checkpoint_lock. A page that an interrupted checkpoint may have written has no known checksum. */
 static bool base_page_is_damaged(struct store *s, uint32_t pgno, const uint8_t *page)
 {
-	return checksum_page(pgno, page) != sums_get(s->sums, pgno) &&
-	       page_index_find(s->index, pgno, s->meta.intent_lsn) == NULL;
+	return checksum_page(pgno, page) != sums_get(&s->sums, pgno) &&
+	       page_index_find(&s->index, pgno, s->meta.intent_lsn) == NULL;
 }
 
 /* Under checkpoint_lock. Marks the damaged ones of up to `most` pages after *done. True: there was none. */
@@ -67,7 +67,7 @@ static bool repair_both(struct store *s, uint32_t pgno, struct pin_slot *pin)
 
 	pthread_mutex_lock(&s->checkpoint_lock);
 	visible = snapshots_pin(&s->snapshots, pin);
-	v = page_index_find(s->index, pgno, visible.lsn);
+	v = page_index_find(&s->index, pgno, visible.lsn);
 	base_ok =
 	    s->sums_state == STORE_SUMS_PROVED && (check_disk(s, &before, 1) || store_replace_page(s, pgno, NULL));
 	version_ok = v == NULL || store_page_is_intact(s, pgno, v, v->data) || store_replace_page(s, pgno, v);

@@ -33,7 +33,7 @@ struct snapshot_target {
 	struct base_file base;
 	struct snapshot_source *old; /* of the store to be replaced; NULL: none, or no longer needed */
 	struct meta meta;
-	struct sums *sums; /* of the pages that it has */
+	struct sums sums; /* of the pages that it has */
 	uint8_t *have; /* bit (pgno - 1) % 8 of byte (pgno - 1) / 8: the page is in base */
 	size_t have_capacity;
 	uint32_t missing;
@@ -112,8 +112,7 @@ enum db_err snapshot_target_create(struct snapshot_target **out, const char *dir
 	t->incoming = dirs_path("%s.incoming", dir);
 	t->have_capacity = header->db_size_pages / 8 + 1;
 	t->have = calloc(1, t->have_capacity);
-	t->sums = sums_create();
-	if (t->have == NULL || t->sums == NULL || !sums_reserve(t->sums, header->db_size_pages))
+	if (t->have == NULL || !sums_reserve(&t->sums, header->db_size_pages))
 		err = errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	if (err == DB_OK)
 		err = check_old(t, em);
@@ -139,7 +138,7 @@ static void note_page(struct snapshot_target *t, uint32_t pgno, uint64_t hash)
 	t->have[(pgno - 1) / 8] |= (uint8_t)(1u << ((pgno - 1) % 8));
 	t->missing--;
 	t->checksum ^= hash;
-	sums_set(t->sums, pgno, hash);
+	sums_set(&t->sums, pgno, hash);
 	if (pgno == 1)
 		t->meta.page1_hash = hash;
 }
@@ -149,7 +148,7 @@ static void forget_page(struct snapshot_target *t, uint32_t pgno)
 {
 	t->have[(pgno - 1) / 8] &= (uint8_t) ~(1u << ((pgno - 1) % 8));
 	t->missing++;
-	t->checksum ^= sums_get(t->sums, pgno);
+	t->checksum ^= sums_get(&t->sums, pgno);
 }
 
 enum db_err snapshot_target_move(struct snapshot_target *t, const struct snapshot_header *header, struct errmsg *em)
@@ -162,7 +161,7 @@ enum db_err snapshot_target_move(struct snapshot_target *t, const struct snapsho
 		err = errmsg_set(em, DB_INVALID, "a snapshot cannot go back to lsn=%" PRIu64, header->pos.lsn);
 	if (err != DB_OK)
 		return err;
-	if (!ARRAY_RESERVE(t->have, t->have_capacity, new_bytes) || !sums_reserve(t->sums, header->db_size_pages))
+	if (!ARRAY_RESERVE(t->have, t->have_capacity, new_bytes) || !sums_reserve(&t->sums, header->db_size_pages))
 		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	if (new_bytes > old_bytes)
 		memset(t->have + old_bytes, 0, new_bytes - old_bytes);
@@ -315,7 +314,7 @@ enum db_err snapshot_target_complete(struct snapshot_target *t, struct errmsg *e
 	t->old = NULL;
 	err = base_file_sync(&t->base, em);
 	if (err == DB_OK)
-		err = sums_save(t->sums, t->incoming.text, t->meta.db_size_pages, NULL, em);
+		err = sums_save(&t->sums, t->incoming.text, t->meta.db_size_pages, NULL, em);
 	if (err == DB_OK)
 		err = meta_open(&f, dirs_path("%s/store.meta", t->incoming.text).text, &blank, &found, em);
 	if (err != DB_OK)
@@ -362,7 +361,7 @@ void snapshot_target_free(struct snapshot_target *t)
 		return;
 	snapshot_source_close(t->old);
 	base_file_close(&t->base);
-	sums_free(t->sums);
+	sums_fini(&t->sums);
 	free(t->have);
 	free(t);
 }

@@ -69,7 +69,7 @@ const uint8_t *snapshot_source_page(const struct snapshot_source *src, uint32_t 
 
 	assert(pgno >= 1 && pgno <= src->header.db_size_pages);
 	page = store_checked_page(src->s, pgno, lsn, CHECK_UNNOTED);
-	if (page == NULL && store_repair_page(src->s, pgno, page_index_find(src->s->index, pgno, lsn), copy))
+	if (page == NULL && store_repair_page(src->s, pgno, page_index_find(&src->s->index, pgno, lsn), copy))
 		page = store_checked_page(src->s, pgno, lsn, CHECK_UNNOTED);
 	return page;
 }
@@ -87,7 +87,7 @@ void snapshot_source_renew(struct snapshot_source *src)
 
 uint64_t snapshot_source_hash(const struct snapshot_source *src, uint32_t pgno)
 {
-	return store_page_hash(src->s, pgno, page_index_find(src->s->index, pgno, src->header.pos.lsn));
+	return store_page_hash(src->s, pgno, page_index_find(&src->s->index, pgno, src->header.pos.lsn));
 }
 
 enum db_err snapshot_source_move(struct snapshot_source *src, uint32_t pages, uint8_t *changed, struct errmsg *em)

@@ -23,21 +23,13 @@ static uint64_t mix(uint64_t x, uint64_t factor)
 	return x ^ x >> 32;
 }
 
-struct sums *sums_create(void)
+void sums_fini(struct sums *s)
 {
-	return calloc(1, sizeof(struct sums));
-}
-
-void sums_free(struct sums *s)
-{
-	uint32_t pgno;
-
-	for (pgno = 1; s != NULL && sums_has(s, pgno); pgno += SUMS_LEAF_PAGES)
+	for (uint32_t pgno = 1; sums_has(s, pgno); pgno += SUMS_LEAF_PAGES)
 		free(s->leaves[pgno / SUMS_LEAF_PAGES]);
-	free(s);
 }
 
-bool sums_has(struct sums *s, uint32_t pgno)
+bool sums_has(const struct sums *s, uint32_t pgno)
 {
 	return pgno >= 1 && pgno <= PAGE_INDEX_PGNO_MAX && s->leaves[(pgno - 1) / SUMS_LEAF_PAGES] != NULL;
 }

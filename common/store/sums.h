@@ -28,6 +28,7 @@ struct sums_leaf {
 	_Atomic uint8_t damage[SUMS_LEAF_PAGES];   /* likewise; these bytes take no memory while they are 0 */
 };
 
+/* All zero at first. */
 struct sums {
 	struct sums_leaf *_Atomic leaves[PAGE_INDEX_PGNO_MAX / SUMS_LEAF_PAGES];
 };
@@ -37,7 +38,7 @@ struct sums {
 	(&atomic_load_explicit(&(sums)->leaves[((pgno)-1) / SUMS_LEAF_PAGES], memory_order_acquire)                    \
 	      ->field[((pgno)-1) % SUMS_LEAF_PAGES])
 
-static inline uint64_t sums_get(struct sums *s, uint32_t pgno)
+static inline uint64_t sums_get(const struct sums *s, uint32_t pgno)
 {
 	return atomic_load_explicit(SUMS_AT(s, hash, pgno), memory_order_relaxed);
 }
@@ -47,11 +48,10 @@ static inline void sums_set(struct sums *s, uint32_t pgno, uint64_t hash)
 	atomic_store_explicit(SUMS_AT(s, hash, pgno), hash, memory_order_relaxed);
 }
 
-struct sums *sums_create(void); /* NULL: out of memory */
-void sums_free(struct sums *s); /* NULL is fine */
+void sums_fini(struct sums *s);
 /* Makes room for the pages up to size_pages; new entries are 0. False: out of memory. */
 bool sums_reserve(struct sums *s, uint32_t size_pages);
-bool sums_has(struct sums *s, uint32_t pgno); /* whether it was reserved */
+bool sums_has(const struct sums *s, uint32_t pgno); /* whether it was reserved */
 
 /* Reads up to size_pages entries from dir. False: the file is missing, unreadable or shorter. */
 bool sums_load(struct sums *s, const char *dir, uint32_t size_pages);

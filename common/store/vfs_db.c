@@ -97,7 +97,7 @@ static bool has_missed_staging(const struct db_file *f)
 static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 {
 	struct store *s = f->store;
-	const struct version *v = page_index_find(s->index, pgno, lsn_seen(f));
+	const struct version *v = page_index_find(&s->index, pgno, lsn_seen(f));
 
 	if (v == NULL && f->kind == DB_WRITER && s->yields_until_us != 0 && pgno != s->awaited_pgno) {
 		enum db_err err = base_file_read(&s->base, pgno, false, out);

@@ -255,7 +255,7 @@ static bool check_snapshot(const struct adoption *a, struct refusal *why)
 /* A newer version may have the old bytes again. A damaged page counts as changed. */
 static bool is_unchanged(struct adoption *a, uint32_t pgno)
 {
-	const struct version *newest = page_index_find(a->store->index, pgno, UINT64_MAX);
+	const struct version *newest = page_index_find(&a->store->index, pgno, UINT64_MAX);
 	const uint8_t *before, *now;
 
 	if (pgno > a->store->applied.db_size_pages)
