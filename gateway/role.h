@@ -28,7 +28,6 @@ enum master_contact {
 struct roles_view {
 	enum wire_role role;
 	bool ready;                      /* master: serves; replica: streams from its master */
-	bool draining;                   /* master: writes wait, a switchover is under way */
 	bool is_full;                    /* master: its disk is below the low-space mark */
 	uint64_t term;                   /* promised */
 	uint64_t lag_ms;                 /* replica; UINT64_MAX: it is being rebuilt, nothing shall be read here */
