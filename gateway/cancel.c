@@ -3,7 +3,6 @@
  *
  * The master responds at once, and the client repeats the request until all has ended. On a worker's thread.
  */
-#include <stdlib.h>
 
 #include "common/json/json.h"
 #include "gateway/destinations.h"

@@ -4,7 +4,6 @@
  * It goes the way of any write, to the master and its writer, but may take query.timeout_max_ms.
  */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/http/upload.h"

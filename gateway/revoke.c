@@ -4,7 +4,6 @@
  * A failed write leaves no receipt, so a delayed copy of it could still succeed. A revocation is a write without
  * statements that stores a tombstone under the same id (receipts.h). It is safe to repeat. On a worker's thread.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/json/json.h"

@@ -1,7 +1,6 @@
 /* main.c - grizzly-proxy: hides a cluster's failovers from the applications on its machine. */
 #include <err.h>
 #include <errno.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/param.h>

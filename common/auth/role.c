@@ -2,7 +2,6 @@
 #include "common/auth/role.h"
 
 #include <ctype.h>
-#include <string.h>
 #include <xxhash.h>
 
 #include "common/base/words.h"

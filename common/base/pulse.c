@@ -2,7 +2,6 @@
 #include "common/base/pulse.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "common/base/clock.h"
 

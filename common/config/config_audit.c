@@ -1,5 +1,4 @@
 /* config_audit.c - "logging.audit" of cluster.json: the classes of statements that the audit log records. */
-#include <string.h>
 
 #include "common/base/words.h"
 #include "common/config/config_key.h"

@@ -1,8 +1,6 @@
 /* json_tables.c - see json_tables.h. */
 #include "common/sql/json_tables.h"
 
-#include <strings.h>
-
 #define PORTABLE_NAMES "json_each json_tree"
 #define ALL_NAMES      PORTABLE_NAMES " jsonb_each jsonb_tree"
 

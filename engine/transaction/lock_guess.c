@@ -1,7 +1,6 @@
 /* lock_guess.c - see lock_guess.h. A race between threads or two keys in one slot only spoil a score. */
 #include "engine/transaction/lock_guess.h"
 
-#include <stdlib.h>
 #include <xxhash.h>
 
 #include "common/sql/form.h"

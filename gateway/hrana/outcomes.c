@@ -2,7 +2,6 @@
 #include "gateway/hrana/outcomes.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 

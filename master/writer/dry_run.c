@@ -9,7 +9,6 @@
 #include "master/writer/writer_priv.h"
 
 #include <assert.h>
-#include <stdatomic.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"

@@ -9,8 +9,6 @@
 
 #include <stdlib.h>
 
-#include "common/base/clock.h"
-#include "engine/query/feed/capture.h"
 #include "engine/transaction/private.h"
 
 /* ---- obstacles */

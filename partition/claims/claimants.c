@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
-#include "gateway/destinations.h"
 #include "gateway/hrana/lost_locks.h"
 
 #define BUCKETS 256

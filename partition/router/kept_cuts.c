@@ -7,7 +7,6 @@
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "engine/query/partition_rules/group.h"
-#include "gateway/destinations.h"
 
 #define CUTS_MAX 10000
 

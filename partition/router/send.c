@@ -18,8 +18,6 @@
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "partition/claims/job_claims.h"
-#include "partition/participant/intake.h"
-#include "partition/router/describe.h"
 
 #define ROUND_US_MAX 1000000 /* for so long, even an overdue step waits for a majority to confirm this master */
 #define PAUSE_MS     5

@@ -1,8 +1,6 @@
 /* gap.c - see gap.h. */
 #include "supervisor/backup/gap.h"
 
-#include <stdlib.h>
-
 #include "common/archive/archive.h"
 #include "common/archive/marks.h"
 #include "common/base/log.h"

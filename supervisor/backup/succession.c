@@ -1,7 +1,6 @@
 /* succession.c - see succession.h. */
 #include "supervisor/backup/succession.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/clock.h"

@@ -35,7 +35,6 @@
 #include "supervisor/datadir/timeline.h"
 #include "supervisor/join/join_probe.h"
 #include "supervisor/join/standby.h"
-#include "supervisor/net/peer_list.h"
 
 #define REPORT_MAX 2048
 

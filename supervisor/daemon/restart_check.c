@@ -1,11 +1,8 @@
 /* restart_check.c - see restart_check.h. */
 #include "supervisor/daemon/restart_check.h"
 
-#include <stdlib.h>
-
 #include "common/archive/target.h"
 #include "common/auth/tls_members.h"
-#include "common/auth/token.h"
 #include "common/auth/token_share.h"
 #include "supervisor/daemon/endpoint.h"
 #include "supervisor/datadir/datadir.h"

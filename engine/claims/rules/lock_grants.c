@@ -1,7 +1,6 @@
 /* lock_grants.c - see lock_grants.h. */
 #include "engine/claims/rules/lock_grants.h"
 
-#include <stdlib.h>
 #include <xxhash.h>
 
 /* The uses that one request notes by row. More would displace the locks. */

@@ -1,8 +1,6 @@
 /* iso_time.c - see iso_time.h. */
 #include "shell/import/types/iso_time.h"
 
-#include <string.h>
-
 struct cursor {
 	const char *p, *end;
 };
