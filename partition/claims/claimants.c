@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "gateway/hrana/lost_locks.h"
+#include "partition/entry_points.h"
 
 #define BUCKETS 256
 
