@@ -123,7 +123,7 @@ void run_pass_statement(struct stream_run *run)
 {
 	stream_run_note(run, QUERY_OK);
 	if (run_current(run)->kind == STEP_SEQUENCE) {
-		run->at.offset += run->sql.len - 1;
+		run->at.offset += run->sql.len;
 		return;
 	}
 	run_current(run)->outcome = STEP_OK;

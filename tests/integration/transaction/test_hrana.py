@@ -53,6 +53,13 @@ def values_and_results_have_their_shape(c):
 
 
 @scenario(shared=True)
+def a_script_may_end_without_a_semicolon(c):
+    s = open_stream(c)
+    s.ask({"type": "sequence", "sql": "CREATE TABLE unended(v INTEGER PRIMARY KEY); INSERT INTO unended VALUES (1)"})
+    assert s.value("SELECT count(*) FROM unended") == 1
+
+
+@scenario(shared=True)
 def batches_and_scripts_need_no_turn(c):
     s = open_stream(c, c.replicas()[0])
     turns = [line for line in c.client().request("GET", "/metrics").text.splitlines() if "write_turns" in line]
