@@ -9,6 +9,7 @@
 #include "common/sql/outline.h"
 
 #define DEPTH_MAX 8 /* of subqueries in result columns; each level repeats the text of those below */
+#define PASSES_MAX 32 /* over the text in search of names in ORDER BY; nested and compound SELECTs repeat that */
 
 struct naming {
 	struct buf *out;
@@ -17,7 +18,7 @@ struct naming {
 	size_t copied;          /* bytes of the statement */
 	sql_column_test *needs_name;
 	const char *keywords; /* that begin the lists of columns */
-	bool may_use_names;
+	ptrdiff_t search_bytes; /* that those searches may still read */
 };
 
 /* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
@@ -68,17 +69,21 @@ static bool may_use_names(struct sql_lexer l)
 }
 
 /* The ORDER BY of the SELECT whose columns end at `rest`. */
-static struct sql_lexer find_order(struct sql_lexer rest)
+static struct sql_lexer find_order(struct naming *n, struct sql_lexer rest)
 {
-	sql_take_until(&rest, STOP_AT(CLAUSE_ORDER));
-	return sql_take_until(&rest, STOP_AT(CLAUSE_LIMIT));
+	const char *start = sql_take_until(&rest, STOP_AT(CLAUSE_ORDER)).p;
+	const struct sql_lexer order = sql_take_until(&rest, STOP_AT(CLAUSE_LIMIT));
+
+	n->search_bytes -= order.end - start;
+	return order;
 }
 
-static bool uses_name(struct sql_lexer order, struct sql_lexer alias)
+static bool uses_name(struct naming *n, struct sql_lexer order, struct sql_lexer alias)
 {
 	const struct sql_token name = sql_token_take(&alias);
 
-	for (struct sql_token t; sql_token_next(&order, &t);)
+	n->search_bytes -= order.end - order.p;
+	for (struct sql_token t; n->search_bytes > 0 && sql_token_next(&order, &t);)
 		if (t.kind == SQL_TOKEN_QUOTED && *t.start != '\'' && sql_token_same_name(&t, &name))
 			return true;
 	return false;
@@ -97,7 +102,7 @@ static void name_column(struct naming *n, struct sql_lexer column, struct sql_le
 	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
 		name_end--;
 	sql_put_identifier(&alias, column.p, (size_t)(name_end - column.p));
-	if (!alias.failed && !uses_name(order, sql_span(&alias))) {
+	if (!alias.failed && !uses_name(n, order, sql_span(&alias))) {
 		buf_put(n->out, n->given + n->copied, end - n->copied);
 		buf_printf(n->out, " AS %.*s", SPAN(sql_span(&alias)));
 		n->copied = end;
@@ -117,8 +122,8 @@ static void name_columns(struct naming *n, struct sql_lexer l, unsigned depth)
 		if (!sql_take_keyword(&l, "DISTINCT"))
 			sql_take_keyword(&l, "ALL");
 		list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
-		if (n->may_use_names)
-			order = find_order(l);
+		if (n->search_bytes > 0)
+			order = find_order(n, l);
 		while (sql_take_item(&list, &column)) {
 			if (depth < DEPTH_MAX && may_use_names(column))
 				name_columns(n, column, depth + 1);
@@ -137,7 +142,7 @@ static void put_named(struct buf *out, struct sql_lexer statement, sql_column_te
 		sql_put_without_locks(&plain, statement.p, statement.end);
 	if (plain.len > 0 && !plain.failed) {
 		n.plain = sql_span(&plain);
-		n.may_use_names = may_use_names(n.plain);
+		n.search_bytes = may_use_names(n.plain) ? PASSES_MAX * (ptrdiff_t)plain.len : 0;
 		name_columns(&n, n.plain, 0);
 	}
 	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);

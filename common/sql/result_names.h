@@ -2,7 +2,7 @@
  * result_names.h - keeps the names of result columns while a statement is rewritten.
  *
  * SQLite names a column without an alias after its text. A subquery in that text may get tie breakers, or the keys that
- * SKIP LOCKED has picked. Pure; any text is safe.
+ * SKIP LOCKED has picked. Pure; any text is safe, and time is linear.
  */
 #ifndef GRIZZLY_COMMON_SQL_RESULT_NAMES_H
 #define GRIZZLY_COMMON_SQL_RESULT_NAMES_H
