@@ -114,7 +114,7 @@ static bool has_open(pid_t pid, const char *pattern)
 	bool found = false;
 
 	for (DIR *fds = opendir(dirs_path("/proc/%d/fd", (int)pid).text); dirs_next(fds, &name);) {
-		const ssize_t n = readlinkat(dirfd(fds), name, target, sizeof(target) - 1);
+		const ssize_t n = found ? 0 : readlinkat(dirfd(fds), name, target, sizeof(target) - 1);
 
 		target[n > 0 ? n : 0] = '\0';
 		found |= fnmatch(pattern, target, FNM_EXTMATCH) == 0;
