@@ -82,17 +82,12 @@ static void read_origins(struct cluster_config *c, const struct config_key *k, s
 
 static void add_origins(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *list = json_new_array();
-	size_t i;
+	struct json *list = c->http.cors.any ? NULL : json_add(object, k->name, json_new_array());
 
-	if (c->http.cors.any) {
+	if (c->http.cors.any)
 		json_add_string(object, k->name, "*");
-		json_free(list);
-		return;
-	}
-	for (i = 0; i < c->http.cors.count; i++)
+	for (size_t i = 0; list != NULL && i < c->http.cors.count; i++)
 		json_add_string(list, NULL, c->http.cors.origins[i]);
-	json_add(object, k->name, list);
 }
 
 const struct config_type config_origins = {read_origins, add_origins, "a list of origins, or \"*\"", NULL};

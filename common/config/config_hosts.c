@@ -142,7 +142,6 @@ void config_compare_agreed(const struct cluster_config *c, const struct json *th
 		if ((k->use & CONFIG_AGREED) != 0 && value != NULL)
 			put_difference(&text, c, k, value);
 	}
-	buf_put(&text, "", 1);
-	snprintf(out, size, "%s", text.failed ? "no memory to compare the settings" : (const char *)text.data);
+	snprintf(out, size, "%s", buf_text_or(&text, "no memory to compare the settings"));
 	buf_fini(&text);
 }

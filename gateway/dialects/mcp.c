@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/words.h"
 #include "common/json/base64.h"
 #include "config.h"
 #include "gateway/dialects/mcp_tools.h"
@@ -37,13 +38,6 @@ struct mcp {
 static bool is_same(const char *a, const char *b)
 {
 	return a != NULL && b != NULL && strcmp(a, b) == 0;
-}
-
-static bool is_among(const char *version, const char *const *list)
-{
-	while (*list != NULL && !is_same(version, *list))
-		list++;
-	return *list != NULL;
 }
 
 static void put_versions(struct buf *out)
@@ -147,7 +141,7 @@ static bool put_method_result(const struct mcp *m, struct buf *out)
 		put_versions(out);
 	} else if (!m->is_current && is_same(m->method, "initialize")) {
 		buf_printf(out, "\"protocolVersion\":\"%s\"," CAPABILITIES ",\"serverInfo\":" SERVER_INFO,
-			   is_among(wanted, versions + 1) ? wanted : versions[1]);
+			   word_index(wanted, versions, SIZE_MAX) > 0 ? wanted : versions[1]);
 	} else {
 		return !m->is_current && is_same(m->method, "ping");
 	}
@@ -179,8 +173,7 @@ static bool header_has_name(const char *header, const char *name)
 		return is_same(header, name);
 	decoded = malloc(len);
 	agrees = decoded != NULL && name != NULL &&
-		 base64_decode(decoded, &len, header + strlen(prefix), len - frame) && len == strlen(name) &&
-		 memcmp(decoded, name, len) == 0;
+		 base64_decode(decoded, &len, header + strlen(prefix), len - frame) && word_is(decoded, len, name);
 	free(decoded);
 	return agrees;
 }
@@ -199,7 +192,7 @@ static void take_request(struct mcp *m, const struct mcp_input *input)
 	const char *version = in_body != NULL ? in_body : input->version;
 
 	m->is_current = is_same(in_body, versions[0]) || is_same(input->version, versions[0]);
-	if (version != NULL && !is_among(version, versions))
+	if (version != NULL && word_index(version, versions, SIZE_MAX) < 0)
 		refuse_version(m, version);
 	else if (m->is_current && in_body == NULL)
 		fail(m, 400, RPC_INVALID_PARAMS, "_meta needs " META_PREFIX "protocolVersion");

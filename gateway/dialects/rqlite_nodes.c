@@ -260,8 +260,7 @@ bool rqlite_redirect(struct http_request *http)
 		get_master_address(options, &view, address);
 	buf_printf(&location, "%s://%s%s?%s", config_has_tls(options->config) ? "https" : "http", address,
 		   http_request_path(http), http_request_options(http));
-	buf_put_u8(&location, '\0');
-	no_body.failed = location.failed;
+	no_body.failed = buf_text(&location) == NULL;
 	if (!location.failed)
 		http_reply_add_header(http, "Location", (const char *)location.data);
 	http_reply_add_header(http, "Cache-Control", "no-store"); /* the master changes */

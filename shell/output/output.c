@@ -25,13 +25,11 @@ bool output_mode_parse(const char *name, enum output_mode *mode)
 	for (size_t i = 0; i < sizeof(of_sqlite3) / sizeof(of_sqlite3[0]); i++)
 		if (strcmp(name, of_sqlite3[i][0]) == 0)
 			name = of_sqlite3[i][1];
-	for (enum output_mode m = OUTPUT_LIST; m <= OUTPUT_INSERT; m++) {
-		if (strcmp(name, output_mode_names[m]) == 0) {
-			*mode = m;
-			return true;
-		}
-	}
-	return false;
+	const int found = word_index(name, output_mode_names, OUTPUT_INSERT + 1);
+
+	if (found >= 0)
+		*mode = (enum output_mode)found;
+	return found >= 0;
 }
 
 /* Keeps errno if this is the first failure. Returns whether all went well so far. */

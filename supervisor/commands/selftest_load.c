@@ -65,9 +65,7 @@ static long post(struct client *c, const char *body)
 static void complain(struct client *c, long status)
 {
 	if (c->complaint[0] == '\0')
-		snprintf(c->complaint, sizeof(c->complaint), "HTTP %ld: %.*s", status,
-			 (int)(c->answer.len < 200 ? c->answer.len : 200),
-			 c->answer.data == NULL ? "" : (const char *)c->answer.data);
+		snprintf(c->complaint, sizeof(c->complaint), "HTTP %ld: %.200s", status, buf_text_or(&c->answer, ""));
 }
 
 /* No answer, too busy, no master or quorum, out of time: asked again with the same request_id. */
