@@ -91,12 +91,10 @@ static enum db_err put(void *arg, const void *bytes, size_t len, struct errmsg *
 
 static enum db_err create(const char *stem, const char *ending, struct out_file *f, struct errmsg *em)
 {
-	char path[PATH_SIZE];
+	const struct dirs_path path = dirs_path("%s%s" UNFINISHED, stem, ending);
 
-	snprintf(path, sizeof(path), "%.600s%s" UNFINISHED, stem, ending);
-	f->unsynced_bytes = 0;
-	f->fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	return f->fd < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", path) : DB_OK;
+	*f = (struct out_file){.fd = open(path.text, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)};
+	return f->fd < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", path.text) : DB_OK;
 }
 
 static enum db_err finish(const struct out_file *f, enum db_err err, struct errmsg *em)
@@ -111,11 +109,9 @@ static enum db_err finish(const struct out_file *f, enum db_err err, struct errm
 
 static enum db_err give_name(const char *stem, const char *ending, struct errmsg *em)
 {
-	char path[PATH_SIZE], unfinished[PATH_SIZE];
+	const struct dirs_path path = dirs_path("%s%s", stem, ending), old = dirs_path("%s" UNFINISHED, path.text);
 
-	snprintf(path, sizeof(path), "%.600s%s", stem, ending);
-	snprintf(unfinished, sizeof(unfinished), "%.600s%s" UNFINISHED, stem, ending);
-	return rename(unfinished, path) != 0 ? errmsg_errno(em, errno, "cannot rename \"%s\"", unfinished) : DB_OK;
+	return rename(old.text, path.text) != 0 ? errmsg_errno(em, errno, "cannot rename \"%s\"", old.text) : DB_OK;
 }
 
 static enum db_err write_raw(const struct salvage *s, const struct tail *t, const char *stem, struct errmsg *em)
@@ -318,14 +314,13 @@ static enum db_err keep_tail(const struct salvage *s, struct tail *t, const char
 
 enum db_err salvage_keep(const struct salvage *s, bool *kept, struct errmsg *em)
 {
-	char dir[PATH_SIZE];
+	const struct dirs_path dir = dirs_path("%s" SALVAGE_SUFFIX, s->dir);
 	struct tail t = {0};
 	enum db_err err = read_tail(s, store_tip_lsn(s->store), &t, em);
 
-	snprintf(dir, sizeof(dir), "%.500s" SALVAGE_SUFFIX, s->dir);
 	*kept = err == DB_OK && t.changed.count > 0;
-	if (*kept && !is_kept(dir, &t))
-		err = keep_tail(s, &t, dir, em);
+	if (*kept && !is_kept(dir.text, &t))
+		err = keep_tail(s, &t, dir.text, em);
 	pgno_set_fini(&t.changed);
 	return err;
 }
