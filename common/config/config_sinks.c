@@ -70,12 +70,11 @@ static bool read_value(struct json *sink, const struct sink_key *key, struct jso
 		json_add_string(sink, key->name, text);
 		return text != NULL && text[0] != '\0' && (key->is_valid == NULL || key->is_valid(text));
 	}
-	for (list = json_new_array(); good && json_reader_next(r); count++) {
+	for (list = json_add(sink, key->name, json_new_array()); good && json_reader_next(r); count++) {
 		text = config_string(r);
 		good = text != NULL && (count > 0 || text[0] != '\0');
 		json_add_string(list, NULL, text);
 	}
-	json_add(sink, key->name, list);
 	return good && count > 0;
 }
 
@@ -108,7 +107,7 @@ static void check_sink(const struct json *sink, const struct json *earlier, cons
 			config_refuse(r, k, "the sink \"%s\" has \"%s\", which needs a url that begins with \"%s\"",
 				      name, key->name, key->scheme);
 	for (const struct json *other = json_first(earlier); other != NULL; other = json_next(other))
-		if (json_get_string(other, "name") != NULL && strcmp(json_get_string(other, "name"), name) == 0)
+		if (json_string_is(other, "name", name))
 			config_refuse(r, k, "two sinks have the name \"%s\"", name);
 }
 

@@ -41,7 +41,7 @@ static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct j
 
 	if (!is_listed && sqlite3_column_type(stmt, 2) == SQLITE_NULL)
 		return;
-	row = json_new_object();
+	row = json_add(rows, NULL, json_new_object());
 	json_add_string(row, "name", name);
 	json_add_string(row, "state", is_listed ? (const char *)sqlite3_column_text(stmt, 1) : "unconfigured");
 	json_add_string(row, "position", (const char *)sqlite3_column_text(stmt, 2));
@@ -49,18 +49,16 @@ static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct j
 	json_add_string(row, "tables", (const char *)sqlite3_column_text(stmt, 5));
 	if (sqlite3_column_type(stmt, 4) == SQLITE_INTEGER)
 		json_add_int(row, "lag_events", sqlite3_column_int64(stmt, 4));
-	json_add(rows, NULL, row);
 }
 
 static void add_waiting_row(struct json *rows, const char *name, const struct query_error *feed)
 {
-	struct json *row = json_new_object();
+	struct json *row = json_add(rows, NULL, json_new_object());
 
 	json_add_string(row, "name", name);
 	json_add_string(row, "state", "waiting");
 	if (feed->code != QUERY_OK)
 		json_add_string(row, "error", feed->message);
-	json_add(rows, NULL, row);
 }
 
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)

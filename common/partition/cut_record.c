@@ -46,15 +46,13 @@ void cut_record_put(struct buf *out, const struct cut_record *r)
 	json_add_int(root, "time_us", (int64_t)r->time_us);
 	json_add_int(root, "version", (int64_t)r->version);
 	for (const struct cut_part *p = r->parts; p < r->parts + r->count; p++) {
-		struct json *part = json_new_object();
+		struct json *part = json_add(parts, NULL, json_new_object());
 
-		hex_format(id, p->cluster_id, sizeof(p->cluster_id));
 		json_add_int(part, "partition", p->number);
 		json_add_string(part, "addresses", p->addresses);
-		json_add_string(part, "cluster", id);
+		json_add_string(part, "cluster", hex_id(p->cluster_id).text);
 		json_add_int(part, "lsn", (int64_t)p->lsn);
 		json_add_int(part, "folder", p->folder);
-		json_add(parts, NULL, part);
 	}
 	json_add(root, "partitions", parts);
 	json_write_indented(out, root);

@@ -97,14 +97,13 @@ static void add_bucket_backups(struct survey *s)
 
 		if (s->em.err != DB_OK || !b->loaded || log_objects_supersede(&s->log, b->info.pos))
 			continue;
-		backup = range_from(s, b->info.pos, b->info.time_us);
+		backup = json_add(s->backups, NULL, range_from(s, b->info.pos, b->info.time_us));
 		if (b->info.pos.lsn <= reached_lsn || pieces_check(c.bucket, &s->keys, &b->info, 0, &why) == DB_OK)
 			reached_lsn = s->end_lsn;
 		else
 			json_add_string(backup, "error", why.text);
 		json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
 		json_add_bool(backup, "proved", b->proved);
-		json_add(s->backups, NULL, backup);
 	}
 	catalog_fini(&c);
 }

@@ -102,31 +102,27 @@ static enum db_err add_clusters(struct json *to, struct bucket_source *s, unsign
 	enum db_err err = catalogs_read(&s->clusters, true, em);
 
 	for (size_t i = 0; i < count && err == DB_OK; i++) {
-		struct json *cluster = cluster_to_json(&s->clusters.items[i]);
+		struct json *cluster = json_add(to, NULL, cluster_to_json(&s->clusters.items[i]));
 
 		if (folder > 1)
 			json_add_int(cluster, "folder", folder);
 		else
 			err = add_last_cut(cluster, &s->clusters.items[i], em);
-		json_add(to, NULL, cluster);
 	}
 	return err;
 }
 
 static enum db_err list(struct bucket_source *s, const struct arguments *o, struct errmsg *em)
 {
-	struct json *all = json_new_object(), *clusters = json_new_array(), *partitions = json_new_array();
+	struct json *all = json_new_object(), *clusters = json_add(all, "clusters", json_new_array());
+	struct json *partitions =
+	    partition_set_count(s->folders) > 0 ? json_add(all, "partitions", json_new_array()) : NULL;
 	enum db_err err = add_clusters(clusters, s, 1, em);
 	struct bucket_source folder;
 
 	for (unsigned k = 0; err == DB_OK && (k = partition_set_next(s->folders, k)) != 0; bucket_source_close(&folder))
 		if ((err = bucket_source_open_folder(&folder, s, k, em)) == DB_OK)
 			err = add_clusters(partitions, &folder, k, em);
-	json_add(all, "clusters", clusters);
-	if (partition_set_count(s->folders) > 0)
-		json_add(all, "partitions", partitions);
-	else
-		json_free(partitions);
 	if (err == DB_OK && o->json && !json_print(all))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	for (const struct json *array = json_first(all); array != NULL && !o->json; array = json_next(array))

@@ -279,13 +279,12 @@ static void print_text(const struct selftest *t, enum verdict verdict)
 /* The keys "count", "p50", "p99", "max" of sorted times. */
 static void add_times(struct json *to, const char *key, const uint64_t *times, size_t count)
 {
-	struct json *v = json_new_object();
+	struct json *v = json_add(to, key, json_new_object());
 
 	json_add_int(v, "count", (int64_t)count);
 	json_add_int(v, "p50", (int64_t)percentile(times, count, 50));
 	json_add_int(v, "p99", (int64_t)percentile(times, count, 99));
 	json_add_int(v, "max", (int64_t)percentile(times, count, 100));
-	json_add(to, key, v);
 }
 
 static void add_load(struct json *to, const struct load_result *r)

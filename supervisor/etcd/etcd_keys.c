@@ -96,9 +96,8 @@ static struct json *members_json(const struct members *members, const struct clu
 
 		if (!members_present(members->entries[n].state))
 			continue;
-		node = node_json(members, n, config);
+		node = json_add(nodes, NULL, node_json(members, n, config));
 		json_add_string(node, "state", members_state_name(members->entries[n].state));
-		json_add(nodes, NULL, node);
 	}
 	json_add_int(json, "version", (int64_t)members->version);
 	json_add(json, "nodes", nodes);

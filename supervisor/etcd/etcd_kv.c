@@ -109,11 +109,10 @@ enum db_err etcd_list(struct etcd_client *c, const char *prefix, etcd_visit *vis
 
 void etcd_add_put(struct json *puts, const char *key, const char *value, int64_t lease)
 {
-	struct json *put = object_with_key(key), *operation = json_add(puts, NULL, json_new_object());
+	struct json *put = json_add(json_add(puts, NULL, json_new_object()), "request_put", object_with_key(key));
 
 	add_base64(put, "value", value);
 	json_add_int(put, "lease", lease);
-	json_add(operation, "request_put", put);
 }
 
 void etcd_add_json_put(struct json *puts, const char *key, struct json *value, int64_t lease)
@@ -126,17 +125,15 @@ void etcd_add_json_put(struct json *puts, const char *key, struct json *value, i
 
 enum db_err etcd_commit(struct etcd_client *c, struct json *puts, const char *key, int64_t revision, struct errmsg *em)
 {
-	struct json *request = json_new_object(), *conditions = json_new_array(), *answer;
+	struct json *request = json_new_object(), *conditions = json_add(request, "compare", json_new_array()), *answer;
 	enum db_err err;
 
 	if (key != NULL) {
-		struct json *unchanged = object_with_key(key);
+		struct json *unchanged = json_add(conditions, NULL, object_with_key(key));
 
 		json_add_string(unchanged, "target", "MOD");
 		json_add_int(unchanged, "mod_revision", revision);
-		json_add(conditions, NULL, unchanged);
 	}
-	json_add(request, "compare", conditions);
 	json_add(request, "success", puts);
 	err = etcd_call(c, "kv/txn", request, &answer, em);
 	if (err == DB_OK && !json_get_bool(answer, "succeeded"))

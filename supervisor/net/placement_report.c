@@ -43,7 +43,7 @@ static uint64_t hash_list(const struct config_preferred *list)
 
 struct json *placement_report_create(const struct supervisor_env *env, uint64_t now_ms)
 {
-	struct json *report = json_new_object(), *trips = json_new_array();
+	struct json *report = json_new_object(), *trips = json_add(report, "trips_ms", json_new_array());
 	const unsigned count = cluster_view(env->cluster).node_count;
 
 	for (unsigned n = 0; n < count; n++) {
@@ -51,7 +51,6 @@ struct json *placement_report_create(const struct supervisor_env *env, uint64_t 
 
 		json_add_int(trips, NULL, ms == UINT64_MAX ? 0 : (int64_t)MAX(ms, 1));
 	}
-	json_add(report, "trips_ms", trips);
 	json_add_int(report, "list_hash", (int64_t)hash_list(&env->config.preferred));
 	json_add_bool(report, "restarting", restart_lock_is_held());
 	return report;

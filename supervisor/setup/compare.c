@@ -16,13 +16,12 @@ struct comparison {
 /* Takes hosts, and empties the message. */
 static void add_finding(struct comparison *c, const char *code, const char *subject, struct json *hosts)
 {
-	struct json *finding = json_new_object();
+	struct json *finding = json_add(c->findings, NULL, json_new_object());
 
 	json_add_string(finding, "code", code);
 	json_add_string(finding, "subject", subject);
 	json_add(finding, "hosts", hosts);
 	json_add_string(finding, "message", buf_text_or(&c->message, subject));
-	json_add(c->findings, NULL, finding);
 	buf_clear(&c->message);
 }
 

@@ -22,12 +22,11 @@ static struct json *PRINTF_LIKE(4, 0)
 	if (setup_find(faults, code, subject) != NULL)
 		return NULL;
 	vsnprintf(text, sizeof(text), format, arguments);
-	fault = json_new_object();
+	fault = json_add(faults, NULL, json_new_object());
 	json_add_string(fault, "code", code);
 	json_add_string(fault, "subject", subject);
 	json_add_string(fault, "text", text);
-	json_add(faults, NULL, fault);
-	return setup_find(faults, code, subject);
+	return fault;
 }
 
 void setup_add_fault(struct json *faults, const char *code, const char *subject, const char *format, ...)
