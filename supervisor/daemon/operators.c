@@ -32,8 +32,8 @@
 struct operators {
 	struct supervisor_env *env;
 	struct control *control;
-	struct service_manager *service_manager; /* NULL: there is none */
-	struct config_watch *watch;
+	struct service_manager service_manager;
+	struct config_watch watch;
 	struct loop_event term_event;
 	struct loop_event int_event;
 	struct loop_event hup_event;
@@ -76,7 +76,7 @@ static void stop(void *arg, bool all_hosts, bool drains)
 		return;
 	o->stops = true;
 	loop_event_cancel(&o->replace_event); /* The successor would not know of the stop. */
-	service_manager_stopping(o->service_manager, ms);
+	service_manager_stopping(&o->service_manager, ms);
 	if (ms == 0 || loop_event_add(&o->drain_event, ms, NULL) != DB_OK) {
 		stop_now(o, all_hosts);
 		return;
@@ -187,14 +187,14 @@ static bool reload(void *arg, struct buf *said)
 	struct errmsg em = {0};
 	bool ok, tls_ok;
 
-	service_manager_reloading(o->service_manager);
+	service_manager_reloading(&o->service_manager);
 	ok = reload_config(&o->env->config, said, &em);
 	inspector_set_config(o->env->inspector, &o->env->config);
 	tls_ok = !ok || try_tls(&o->env->config, said);
 	if (ok)
 		reload_links_and_nodes(o, tls_ok);
 	log_at(ok ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR, "%.*s", (int)said->len, (const char *)said->data);
-	service_manager_ready(o->service_manager);
+	service_manager_ready(&o->service_manager);
 	return ok && tls_ok;
 }
 
@@ -246,7 +246,7 @@ static void describe(void *arg, char *out, size_t size)
 
 void operators_ready(struct operators *o)
 {
-	service_manager_ready(o->service_manager);
+	service_manager_ready(&o->service_manager);
 }
 
 /* ---- commands */
@@ -294,7 +294,7 @@ enum db_err operators_create(struct operators **out, struct supervisor_env *env,
 	if (loop_event_add(&o->term_event, 0, em) != DB_OK || loop_event_add(&o->int_event, 0, em) != DB_OK ||
 	    loop_event_add(&o->hup_event, 0, em) != DB_OK)
 		return em->err;
-	return config_watch_create(&o->watch, env->base, &env->config, on_files_changed, o, em);
+	return config_watch_start(&o->watch, env->base, &env->config, on_files_changed, o, em);
 }
 
 enum db_err operators_listen(struct operators *o, struct answers *answers, struct errmsg *em)
@@ -317,7 +317,7 @@ enum db_err operators_listen(struct operators *o, struct answers *answers, struc
 				     em);
 	if (err == DB_OK)
 		err = control_watch(o->control, env->base, true, em);
-	return err == DB_OK ? service_manager_create(&o->service_manager, &manager, em) : err;
+	return err == DB_OK ? service_manager_start(&o->service_manager, &manager, em) : err;
 }
 
 bool operators_have_signalled(const struct operators *o)
@@ -330,10 +330,10 @@ void operators_free(struct operators *o)
 	if (o == NULL)
 		return;
 	control_free(o->control);
-	config_watch_free(o->watch);
+	config_watch_fini(&o->watch);
 	peers_free(o->env->peers);
 	inspector_free(o->env->inspector);
-	service_manager_free(o->service_manager);
+	service_manager_fini(&o->service_manager);
 	loop_event_cancel(&o->replace_event);
 	loop_event_cancel(&o->drain_event);
 	loop_event_cancel(&o->term_event);

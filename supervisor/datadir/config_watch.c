@@ -2,7 +2,6 @@
 #include "supervisor/datadir/config_watch.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/auth/tls_members.h"
@@ -11,16 +10,6 @@
 #include "common/config/config_show.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/process/loop_event.h"
-
-struct config_watch {
-	const struct cluster_config *config;
-	config_watch_fn changed;
-	void *arg;
-	struct loop_event timer;
-	struct buf settings, tls; /* the contents at the last comparison */
-	bool tls_pending;         /* the files of "tls" have changed, but were not usable yet */
-};
 
 /* Replaces *known by the present contents of the files, and returns whether they differ. */
 static bool reread(struct buf *known, const char *const *paths, size_t count)
@@ -81,13 +70,9 @@ static bool is_current(const struct cluster_config *config)
 	       config_equal(config, &fresh);
 }
 
-enum db_err config_watch_create(struct config_watch **out, struct event_base *base, const struct cluster_config *config,
-				config_watch_fn changed, void *arg, struct errmsg *em)
+enum db_err config_watch_start(struct config_watch *w, struct event_base *base, const struct cluster_config *config,
+			       config_watch_fn changed, void *arg, struct errmsg *em)
 {
-	struct config_watch *w = *out = calloc(1, sizeof(*w));
-
-	if (w == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
 	*w = (struct config_watch){.config = config, .changed = changed, .arg = arg};
 	reread_tls(w);
 	reread_settings(w);
@@ -97,12 +82,9 @@ enum db_err config_watch_create(struct config_watch **out, struct event_base *ba
 	return loop_event_add(&w->timer, 1000, em);
 }
 
-void config_watch_free(struct config_watch *w)
+void config_watch_fini(struct config_watch *w)
 {
-	if (w == NULL)
-		return;
 	loop_event_cancel(&w->timer);
 	buf_fini(&w->settings);
 	buf_fini(&w->tls);
-	free(w);
 }

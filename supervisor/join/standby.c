@@ -30,7 +30,7 @@
 
 struct standby {
 	struct cluster_config *config;
-	struct config_watch *watch;
+	struct config_watch watch;
 	char host[MEMBERS_HOST_MAX];
 	char address[CONFIG_ADDRESS_MAX]; /* of our endpoint */
 	char token[HOST_KEY_MAX];
@@ -40,7 +40,7 @@ struct standby {
 	struct loop_event term_event, int_event;
 	struct control *control;
 	struct host_links links;
-	struct service_manager *service_manager;
+	struct service_manager service_manager;
 	struct join_request *join_request;
 	struct roll_call *roll_call;
 	bool founds;
@@ -177,7 +177,7 @@ static enum db_err listen_to_operators(struct standby *s, struct errmsg *em)
 	if (loop_event_add(&s->term_event, 0, em) != DB_OK || loop_event_add(&s->int_event, 0, em) != DB_OK ||
 	    control_watch(s->control, s->base, false, em) != DB_OK)
 		return em->err;
-	return service_manager_create(&s->service_manager, &manager, em);
+	return service_manager_start(&s->service_manager, &manager, em);
 }
 
 /* ---- life */
@@ -218,7 +218,7 @@ static enum db_err begin_to_ask(struct standby *s, const struct standby_options 
 	char text[CONFIG_ADDRESS_MAX + 80];
 
 	if (o->join == NULL)
-		service_manager_ready(s->service_manager);
+		service_manager_ready(&s->service_manager);
 	if (o->peers != NULL)
 		return roll_call_create(&s->roll_call, &options, em);
 	if (o->join != NULL)
@@ -257,7 +257,7 @@ enum db_err standby_create(struct standby **out, const struct standby_options *o
 	if (err == DB_OK)
 		err = config_save_overrides(s->config, em);
 	if (err == DB_OK)
-		err = config_watch_create(&s->watch, s->base, s->config, on_files_changed, s, em);
+		err = config_watch_start(&s->watch, s->base, s->config, on_files_changed, s, em);
 	host_links_init(&s->links, s->base, s->config, NULL, s);
 	if (err == DB_OK)
 		err = host_links_listen(&s->links, s->host, s->token, answer_cluster, em);
@@ -286,11 +286,11 @@ void standby_free(struct standby *s)
 		return;
 	roll_call_free(s->roll_call);
 	join_request_free(s->join_request);
-	service_manager_free(s->service_manager);
+	service_manager_fini(&s->service_manager);
 	loop_event_cancel(&s->term_event);
 	loop_event_cancel(&s->int_event);
 	control_free(s->control);
-	config_watch_free(s->watch);
+	config_watch_fini(&s->watch);
 	host_links_fini(&s->links);
 	event_base_free(s->base);
 	pthread_mutex_destroy(&s->text_mutex);
@@ -333,7 +333,7 @@ static enum db_err start_job(struct job *j, struct errmsg *em)
 	err = listen_to_operators(s, em);
 	if (err != DB_OK)
 		return err;
-	service_manager_ready(s->service_manager); /* systemd would end a start that takes minutes */
+	service_manager_ready(&s->service_manager); /* systemd would end a start that takes minutes */
 	return thread_start(&j->thread, "start-job", 0, run_job, j, em);
 }
 

@@ -12,33 +12,20 @@
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/base/log.h"
-#include "common/file/notify_socket.h"
-#include "supervisor/process/loop_event.h"
 
 #define STATUS_EVERY_US  2000000u /* how often the status line is checked */
 #define PINGS_PER_PERIOD 4u       /* a ping may be late without harm */
 #define STOP_US          60000000u /* for the stop after a drain, as TimeoutStopSec in our unit */
-#define STATUS_MAX       512
-
-struct service_manager {
-	struct service_manager_options options;
-	struct notify_socket socket;
-	bool watchdog;
-	bool stuck;            /* the watchdog was not answered last time, which was logged */
-	bool failing;          /* the last datagram was not sent, which was logged */
-	bool ready_untold;     /* READY=1 must be sent again, as the manager waits for it */
-	uint64_t status_us;    /* when the status line was last checked */
-	char told[STATUS_MAX]; /* the last status line sent */
-	struct loop_event timer;
-};
 
 /* False: not sent, for example because the manager has not read earlier datagrams. */
 static bool PRINTF_LIKE(2, 3) tell(struct service_manager *m, const char *fmt, ...)
 {
-	char text[STATUS_MAX + 16];
+	char text[SERVICE_STATUS_MAX + 16];
 	va_list ap;
 	bool failed;
 
+	if (m->options.base == NULL)
+		return true;
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
@@ -51,7 +38,7 @@ static bool PRINTF_LIKE(2, 3) tell(struct service_manager *m, const char *fmt, .
 
 static void tell_status(struct service_manager *m)
 {
-	char status[STATUS_MAX] = "";
+	char status[SERVICE_STATUS_MAX] = "";
 
 	m->options.describe(m->options.arg, status, sizeof(status));
 	if (strcmp(status, m->told) != 0 && tell(m, "STATUS=%s", status))
@@ -87,25 +74,16 @@ static uint64_t watchdog_us(void)
 	return integer_or_zero(getenv("WATCHDOG_USEC"), UINT64_MAX);
 }
 
-enum db_err service_manager_create(struct service_manager **out, const struct service_manager_options *options,
-				   struct errmsg *em)
+enum db_err service_manager_start(struct service_manager *m, const struct service_manager_options *options,
+				  struct errmsg *em)
 {
 	const uint64_t period_us = watchdog_us();
 	const uint64_t every_us = period_us > 0 ? MIN(period_us / PINGS_PER_PERIOD, STATUS_EVERY_US) : STATUS_EVERY_US;
 	const struct timeval every = {(time_t)(every_us / 1000000), (suseconds_t)(every_us % 1000000)};
-	struct notify_socket socket;
-	const enum db_err err = notify_socket_open(&socket, em);
-	struct service_manager *m;
+	const enum db_err err = notify_socket_open(&m->socket, em);
 
-	*out = NULL;
-	if (socket.fd < 0)
+	if (m->socket.fd < 0)
 		return err;
-	m = *out = calloc(1, sizeof(*m));
-	if (m == NULL) {
-		notify_socket_close(&socket);
-		return errmsg_set(em, DB_NOMEM, "no memory for the service manager's socket");
-	}
-	m->socket = socket;
 	m->options = *options;
 	m->watchdog = period_us > 0;
 	loop_event_init(&m->timer, options->base, -1, EV_PERSIST, on_timer, m);
@@ -116,29 +94,26 @@ enum db_err service_manager_create(struct service_manager **out, const struct se
 
 void service_manager_ready(struct service_manager *m)
 {
-	if (m != NULL)
-		m->ready_untold = !tell(m, "READY=1\nMAINPID=%d", (int)getpid());
+	m->ready_untold = !tell(m, "READY=1\nMAINPID=%d", (int)getpid());
 }
 
 void service_manager_reloading(struct service_manager *m)
 {
-	if (m != NULL)
-		tell(m, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64, clock_mono_us());
+	tell(m, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64, clock_mono_us());
 }
 
 void service_manager_stopping(struct service_manager *m, uint64_t drain_ms)
 {
-	if (m != NULL && drain_ms > 0)
+	if (drain_ms > 0)
 		tell(m, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%" PRIu64, drain_ms * 1000 + STOP_US);
-	else if (m != NULL)
+	else
 		tell(m, "STOPPING=1\nSTATUS=stopping");
 }
 
-void service_manager_free(struct service_manager *m)
+void service_manager_fini(struct service_manager *m)
 {
-	if (m == NULL)
+	if (m->options.base == NULL)
 		return;
 	loop_event_cancel(&m->timer);
 	notify_socket_close(&m->socket);
-	free(m);
 }

@@ -8,14 +8,10 @@
 #ifndef GRIZZLY_SUPERVISOR_PROCESS_SERVICE_MANAGER_H
 #define GRIZZLY_SUPERVISOR_PROCESS_SERVICE_MANAGER_H
 
-#include <event2/event.h>
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "common/file/notify_socket.h"
+#include "supervisor/process/loop_event.h"
 
-#include "common/base/err.h"
-
-struct service_manager; /* body in service_manager.c */
+#define SERVICE_STATUS_MAX 512
 
 struct service_manager_options {
 	struct event_base *base;                             /* borrowed */
@@ -24,14 +20,25 @@ struct service_manager_options {
 	void *arg;
 };
 
-/* DB_OK with *out NULL: there is no service manager. DB_INVALID: $NOTIFY_SOCKET names no usable socket; DB_IO,
- * DB_NOMEM. Free *out also after an error. */
-enum db_err service_manager_create(struct service_manager **out, const struct service_manager_options *options,
-				   struct errmsg *em);
-/* m may be NULL in all of these. What cannot be sent is logged. */
+struct service_manager {
+	struct service_manager_options options; /* all zero: there is no service manager */
+	struct notify_socket socket;
+	bool watchdog;
+	bool stuck;                    /* the watchdog was not answered last time, which was logged */
+	bool failing;                  /* the last datagram was not sent, which was logged */
+	bool ready_untold;             /* READY=1 must be sent again, as the manager waits for it */
+	uint64_t status_us;            /* when the status line was last checked */
+	char told[SERVICE_STATUS_MAX]; /* the last status line sent */
+	struct loop_event timer;
+};
+
+/* *m is all zero before. DB_INVALID: $NOTIFY_SOCKET names no usable socket; DB_IO, DB_NOMEM. */
+enum db_err service_manager_start(struct service_manager *m, const struct service_manager_options *options,
+				  struct errmsg *em);
+/* These do nothing if there is no service manager, or before the start. What cannot be sent is logged. */
 void service_manager_ready(struct service_manager *m);
 void service_manager_reloading(struct service_manager *m); /* then service_manager_ready() */
 void service_manager_stopping(struct service_manager *m, uint64_t drain_ms); /* extends its time limit by the drain */
-void service_manager_free(struct service_manager *m);
+void service_manager_fini(struct service_manager *m);                        /* also after an error */
 
 #endif
