@@ -27,6 +27,7 @@
 #include "common/config/service_dir.h"
 #include "common/file/program.h"
 #include "supervisor/commands/other_hosts.h"
+#include "supervisor/net/addresses.h"
 #include "supervisor/net/host_link.h"
 #include "supervisor/process/procfs.h"
 
@@ -132,12 +133,9 @@ static void check_sinks(unsigned *errors, const struct cluster_config *c)
 static void check_address(unsigned *errors, const struct cluster_config *c)
 {
 	struct errmsg em = {0};
-	int fd;
 
-	if (bind_listen(&fd, c->bind, c->http_port, 1, &em) == DB_OK) {
-		close(fd);
+	if (addresses_try_port(c->bind, c->http_port, &em) == DB_OK)
 		return;
-	}
 	errmsg_context(&em, "bind, http_port");
 	error_of(errors, em.text);
 }
