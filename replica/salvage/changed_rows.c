@@ -335,12 +335,11 @@ enum db_err changed_rows_bind_key(struct changed_rows *c, sqlite3_stmt *stmt, in
 enum db_err changed_rows_create(struct changed_rows **out, sqlite3 *db, struct page_set *changed,
 				struct page_set *long_values, uint64_t deadline_ms, struct errmsg *em)
 {
-	struct changed_rows *c = calloc(1, sizeof(*c));
+	struct changed_rows *c = *out = calloc(1, sizeof(*c));
 	sqlite3_int64 size = 0;
 	uint8_t page[WAL_PAGE_SIZE] = {0}; /* a database may have no page yet */
 	enum db_err err = DB_OK;
 
-	*out = NULL;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to look through tables");
 	c->changed = changed;
@@ -355,12 +354,7 @@ enum db_err changed_rows_create(struct changed_rows **out, sqlite3 *db, struct p
 	c->usable = WAL_PAGE_SIZE - page[DB_HEADER_RESERVED_BYTES];
 	c->encoding = (int)load_u32be(page + 56);
 	c->first_free = load_u32be(page + DB_HEADER_FIRST_TRUNK);
-	if (err != DB_OK) {
-		free(c);
-		return err;
-	}
-	*out = c;
-	return DB_OK;
+	return err;
 }
 
 void changed_rows_free(struct changed_rows *c)

@@ -31,7 +31,8 @@ bool page_set_is_empty(const struct page_set *s);
 struct changed_rows;
 
 /* Both sets are borrowed, and may be filled later. changed: the pages whose rows are wanted. long_values: NULL, or
- * changed pages that hold parts of long values; those of a row that was found are taken out of it. */
+ * changed pages that hold parts of long values; those of a row that was found are taken out of it. Free *out
+ * also after an error. */
 enum db_err changed_rows_create(struct changed_rows **out, sqlite3 *db, struct page_set *changed,
 				struct page_set *long_values, uint64_t deadline_ms, struct errmsg *em);
 void changed_rows_free(struct changed_rows *c);              /* NULL is fine */
