@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/config/config_digest.h"
 #include "common/config/config_key.h"
 
 static bool is_default(const struct cluster_config *c, const struct config_key *k)
@@ -121,8 +122,7 @@ static void put_difference(struct buf *out, const struct cluster_config *c, cons
 	if (here.failed || there.failed) {
 		out->failed = true;
 	} else if (here.len != there.len || memcmp(here.data, there.data, here.len) != 0) {
-		buf_puts(out, out->len > 0 ? ", " : "");
-		config_put_name(out, k);
+		buf_printf(out, "%s%s", out->len > 0 ? ", " : "", config_full_name(k).text);
 		buf_printf(out, " is %.*s there and %.*s here", (int)there.len, (const char *)there.data, (int)here.len,
 			   (const char *)here.data);
 	}

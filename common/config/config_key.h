@@ -85,8 +85,6 @@ enum db_err config_check(const struct cluster_config *c, struct errmsg *em);
 
 /* Adds the setting to a document of the form of cluster.json. */
 void config_add_key(struct json *root, const struct cluster_config *c, const struct config_key *k);
-/* "http.workers" */
-void config_put_name(struct buf *out, const struct config_key *k);
 /* As JSON. */
 void config_put_value(struct buf *out, const struct cluster_config *c, const struct config_key *k);
 /* Appends the sentence for people, and one that says whether a reload applies the setting. */

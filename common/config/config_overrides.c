@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/config/config_digest.h"
 #include "common/config/config_key.h"
 #include "common/file/textfile.h"
 
@@ -237,8 +238,7 @@ void config_put_sources(struct buf *out, const struct cluster_config *c, const c
 			continue;
 		name_variable(variable, k);
 		name = source == CONFIG_FROM_SETTINGS ? json_get_string(saved, variable) : NULL;
-		config_put_name(out, k);
-		buf_printf(out, " is set by %s\n", name != NULL ? name : names[source]);
+		buf_printf(out, "%s is set by %s\n", config_full_name(k).text, name != NULL ? name : names[source]);
 	}
 	json_free(saved);
 }

@@ -61,12 +61,9 @@ bool config_equal(const struct cluster_config *a, const struct cluster_config *b
 
 void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b)
 {
-	for (const struct config_key *k = config_keys; k->name != NULL; k++) {
-		if (config_key_equal(a, b, k))
-			continue;
-		buf_puts(out, out->len > 0 ? ", " : "");
-		config_put_name(out, k);
-	}
+	for (const struct config_key *k = config_keys; k->name != NULL; k++)
+		if (!config_key_equal(a, b, k))
+			buf_printf(out, "%s%s", out->len > 0 ? ", " : "", config_full_name(k).text);
 }
 
 bool config_has_id(const struct cluster_config *c)

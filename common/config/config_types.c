@@ -7,6 +7,7 @@
 #include "common/base/hex.h"
 #include "common/base/words.h"
 #include "common/config/bind.h"
+#include "common/config/config_digest.h"
 #include "common/config/config_key.h"
 
 void config_refuse(struct json_reader *r, const struct config_key *k, const char *fmt, ...)
@@ -18,8 +19,7 @@ void config_refuse(struct json_reader *r, const struct config_key *k, const char
 	if (r->error.err != DB_OK)
 		return; /* the first error counts */
 	if (k != NULL)
-		len = (size_t)snprintf(text, sizeof(text), "%s%s%s: ", k->section, k->section[0] != '\0' ? "." : "",
-				       k->name);
+		len = (size_t)snprintf(text, sizeof(text), "%s: ", config_full_name(k).text);
 	va_start(ap, fmt);
 	vsnprintf(text + len, sizeof(text) - len, fmt, ap);
 	va_end(ap);
@@ -184,11 +184,6 @@ const struct config_type config_host_name = {read_host_name, config_add_text, "a
 const struct config_type config_id = {read_id, add_id, "a string of 32 hexadecimal digits", NULL};
 
 /* ---- for people */
-
-void config_put_name(struct buf *out, const struct config_key *k)
-{
-	buf_printf(out, "%s%s%s", k->section, k->section[0] != '\0' ? "." : "", k->name);
-}
 
 void config_put_value(struct buf *out, const struct cluster_config *c, const struct config_key *k)
 {

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/config/config_digest.h"
 #include "common/config/config_hosts.h"
 #include "common/config/config_key.h"
 #include "common/config/config_overrides.h"
@@ -428,7 +429,7 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	for (k = config_keys; k->name != NULL; k++) {
 		if ((k->use & CONFIG_RELOAD) == 0)
 			continue;
-		config_put_name(&names, k);
+		buf_puts(&names, config_full_name(k).text);
 		buf_puts(&names, " ");
 	}
 	buf_put_u8(&names, '\0');

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/config/config_digest.h"
 #include "common/config/config_key.h"
 #include "common/file/textfile.h"
 #include "tests/unit/unit.h"
@@ -80,7 +81,7 @@ static void put_markdown_key(struct buf *out, const struct config_key *k)
 	char *word, *rest;
 
 	buf_puts(out, "- **`");
-	config_put_name(out, k);
+	buf_puts(out, config_full_name(k).text);
 	buf_puts(out, "`** (");
 	put_values(out, k);
 	buf_puts(out, "; default ");
@@ -133,7 +134,7 @@ static void put_manual_key(struct buf *out, const struct config_key *k)
 	struct buf text = {0};
 
 	buf_puts(out, ".It Cm ");
-	config_put_name(out, k);
+	buf_puts(out, config_full_name(k).text);
 	buf_puts(out, "\n(");
 	put_values(out, k);
 	buf_puts(out, ")\n");
