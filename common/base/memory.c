@@ -6,8 +6,6 @@
 #include <stdatomic.h>
 #include <sys/param.h>
 
-#include "common/base/block_cache.h"
-
 #define MIB           ((int64_t)1 << 20)
 #define REQUEST_BYTES (400 * MIB)
 #define TOTAL_BYTES   (768 * MIB)
@@ -60,7 +58,6 @@ void memory_shrink_own_heap(void)
 {
 	void *volatile block = malloc(64 << 10); /* glibc shrinks a thread's heap only when it frees this much */
 
-	block_cache_flush();
 	mallopt(M_TRIM_THRESHOLD, 0);
 	free(block);
 	mallopt(M_TRIM_THRESHOLD, kept_bytes());
@@ -93,7 +90,6 @@ size_t memory_meter_stop(void)
 		return (size_t)used;
 	}
 	if (meter.reserved > 0) {
-		block_cache_flush();
 		if (meter.excess != MEMORY_WITHIN_LIMITS || meter.reserved - used > limits.total_bytes / ASSURED_SHARE)
 			malloc_trim(0); /* other threads cannot use what this one has freed */
 		reserved_bytes -= meter.reserved;

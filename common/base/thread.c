@@ -11,7 +11,6 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "common/base/block_cache.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
@@ -34,9 +33,7 @@ static void *thread_main(void *arg)
 	/* On Linux 0 is the calling thread, not its process (setpriority(2), "C library/kernel differences"). */
 	if (launch.nice != 0 && setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + launch.nice) != 0)
 		log_warn("thread %s keeps its priority: %s", launch.name, strerror(errno));
-	block_cache_open();
 	launch.run(launch.arg);
-	block_cache_close();
 	return NULL;
 }
 

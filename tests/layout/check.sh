@@ -258,7 +258,7 @@ only_in() {
 		END { exit bad }'
 }
 only_in pthread_create common/base/thread.c 'thread_start() of common/base/thread.h'
-only_in 'realloc|reallocarray' common/base/array.c 'ARRAY_RESERVE() of common/base/array.h' block_cache # an allocator
+only_in 'realloc|reallocarray' common/base/array.c 'ARRAY_RESERVE() of common/base/array.h'
 only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_client.h'
 # These files prepare a client's statement. The store, with damaged_tables.c, does not depend on common/sql.
 for_clients='schema_copy_prepare|statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements'

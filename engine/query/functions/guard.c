@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/block_cache.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "engine/query/functions/table_function.h"
@@ -17,7 +16,8 @@
 #define BLOCK_HEADER_BYTES 16 /* what malloc() adds to each block */
 #define OVERDRAFT_BYTES    (2 << 20)
 
-/* The armed guard of this thread, because SQLite passes no context to its memory functions. */
+/* SQLite's own allocator, and the armed guard of this thread. SQLite passes no context to its memory functions. */
+static sqlite3_mem_methods memory;
 static _Thread_local struct guard *running;
 
 enum guard_stop guard_check(struct guard *g)
@@ -136,58 +136,45 @@ static int64_t on_excess(void)
 	return running->extended != NULL ? memory_get_limits()->request_bytes / 4 : OVERDRAFT_BYTES;
 }
 
-static int rounded_size(int bytes)
-{
-	return (int)block_rounded_size((size_t)bytes);
-}
-
-static int size_of(void *block)
-{
-	return (int)block_size(block);
-}
-
+/* The allocator rounds sizes up, so the meter learns a block's size afterwards. */
 static void *watched_malloc(int bytes)
 {
-	const int64_t charged = rounded_size(bytes) + BLOCK_HEADER_BYTES;
-	void *block;
+	void *block = refuses(bytes) ? NULL : memory.xMalloc(bytes);
 
-	if (refuses(bytes) || !memory_charge(charged))
-		return NULL;
-	if ((block = block_alloc((size_t)bytes)) == NULL)
-		memory_charge(-charged);
-	return block;
+	if (block == NULL || memory_charge(memory.xSize(block) + BLOCK_HEADER_BYTES))
+		return block;
+	memory.xFree(block);
+	return NULL;
 }
 
 static void watched_free(void *block)
 {
-	memory_charge(-(size_of(block) + BLOCK_HEADER_BYTES));
-	block_free(block);
+	memory_charge(-(memory.xSize(block) + BLOCK_HEADER_BYTES));
+	memory.xFree(block);
 }
 
 static void *watched_realloc(void *old, int bytes)
 {
-	const int64_t charged = rounded_size(bytes) - size_of(old);
 	void *block;
 
-	if (refuses(bytes) || !memory_charge(charged))
+	if (refuses(bytes) || !memory_charge(bytes - memory.xSize(old)))
 		return NULL;
-	if ((block = block_resize(old, (size_t)bytes)) == NULL)
-		memory_charge(-charged);
+	block = memory.xRealloc(old, bytes);
+	memory_charge(memory.xSize(block != NULL ? block : old) - bytes); /* an excess stops the statement later */
 	return block;
 }
 
 int guard_watch_memory(void)
 {
 	sqlite3_mem_methods watched;
-	int rc = sqlite3_config(SQLITE_CONFIG_GETMALLOC, &watched);
+	int rc = sqlite3_config(SQLITE_CONFIG_GETMALLOC, &memory);
 
 	if (rc != SQLITE_OK)
 		return rc;
+	watched = memory;
 	watched.xMalloc = watched_malloc;
 	watched.xFree = watched_free;
 	watched.xRealloc = watched_realloc;
-	watched.xSize = size_of;
-	watched.xRoundup = rounded_size;
 	return sqlite3_config(SQLITE_CONFIG_MALLOC, &watched);
 }
 
