@@ -1,8 +1,8 @@
 /*
  * gzip.h - compresses and decompresses bytes in memory as one gzip member, at level 1.
  *
- * ISA-L does the work, except that zlib stores what is incompressible. The output goes to a sink in small pieces, so
- * memory does not depend on its size. There is no shared state; any thread may call these functions.
+ * ISA-L does the work. The output goes to a sink in small pieces, so memory does not depend on its size. There is no
+ * shared state; any thread may call these functions.
  */
 #ifndef GRIZZLY_COMMON_ARCHIVE_GZIP_H
 #define GRIZZLY_COMMON_ARCHIVE_GZIP_H
