@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "common/auth/token.h"
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/address_pattern.h"
 #include "common/client/remote_entries.h"
@@ -36,7 +35,6 @@ struct remote_access {
 	struct own_listeners listeners;
 	pthread_mutex_t mutex; /* guards what follows, and the tokens of the entries */
 	struct token_cache own_cache;
-	uint64_t own_checked_ms; /* when a request to a partition last compared own_cache with its file */
 };
 
 /* ---- tokens */
@@ -192,20 +190,6 @@ enum db_err remote_access_check_partition(const struct remote_access *a, const c
 	return find_by_address(a, address) != NULL || is_own(a, address) ? DB_OK : check_allowed(a, address, em);
 }
 
-/* Saves a stat() for most requests. One that a new token fails is tried again. */
-static bool copy_recent_token(struct remote_access *a, char token[REMOTE_TOKEN_MAX])
-{
-	const uint64_t now_ms = clock_coarse_ms();
-	bool is_recent;
-
-	pthread_mutex_lock(&a->mutex);
-	is_recent = a->own_checked_ms == now_ms && a->own_cache.token[0] != '\0';
-	a->own_checked_ms = now_ms;
-	memcpy(token, a->own_cache.token, REMOTE_TOKEN_MAX);
-	pthread_mutex_unlock(&a->mutex);
-	return is_recent;
-}
-
 static bool needs_system_cas(const struct remote_access *a, const char *address)
 {
 	const struct remote_entry *entry = find_by_address(a, address);
@@ -229,7 +213,7 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	if (tries->addresses[0] == '\0') /* the only partition of a group has none */
 		snprintf(tries->address, sizeof(tries->address), "%s:%u", config_local_host(a->config),
 			 a->config->http_port);
-	if (tries->has_partition_token || copy_recent_token(a, token))
+	if (tries->has_partition_token)
 		return DB_OK;
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
 }
