@@ -9,6 +9,8 @@
  */
 #include "proxy/hrana_job.h"
 
+#include <stdlib.h>
+
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/memory.h"
@@ -34,14 +36,14 @@
  * gets the baton of a lost stream, so that a replay stores it again. Returns whether that is needed. */
 static bool keeps_lost_sql(struct hrana_job *h)
 {
-	const uint8_t *random;
+	uint64_t random[2];
 	char baton[BATON_SIZE];
 
-	if (h->job.stream != NULL || !journal_can_restore_sql(h->journal, &h->pipeline, h->scan.baton) ||
-	    (random = proxy_draw(h->job.proxy, 2 * sizeof(uint64_t))) == NULL)
+	if (h->job.stream != NULL || !journal_can_restore_sql(h->journal, &h->pipeline, h->scan.baton))
 		return false;
 	strcpy(baton, h->scan.baton);
-	baton_add_stream(baton, load_u64le(random) | 1, load_u64le(random + sizeof(uint64_t)) | 1);
+	arc4random_buf(random, sizeof(random));
+	baton_add_stream(baton, random[0] | 1, random[1] | 1);
 	response_scan_replace_baton(&h->scan, &h->job.out, baton);
 	return true;
 }

@@ -1,9 +1,7 @@
 /* proxy.c - see proxy.h. */
 #include "proxy/proxy.h"
 
-#include <assert.h>
 #include <inttypes.h>
-#include <openssl/rand.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -103,18 +101,6 @@ void proxy_wake(struct proxy *p)
 {
 	if (!p->is_in_timer) /* A job that must wait again would keep the loop busy. */
 		event_active(&p->wakeup, EV_TIMEOUT, 0);
-}
-
-const uint8_t *proxy_draw(struct proxy *p, size_t len)
-{
-	assert(len <= sizeof(p->random));
-	if (p->random_left < len) {
-		if (RAND_bytes(p->random, sizeof(p->random)) != 1)
-			return NULL;
-		p->random_left = sizeof(p->random);
-	}
-	p->random_left -= len;
-	return p->random + p->random_left;
 }
 
 enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *em)

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "common/api/only_reads.h"
@@ -147,10 +148,10 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 
 static void draw_cancel_key(struct upstream *u)
 {
-	const uint8_t *bytes = proxy_draw(u->proxy, CANCEL_KEY_SIZE / 2);
+	uint8_t bytes[CANCEL_KEY_SIZE / 2];
 
-	if (bytes != NULL) /* Otherwise a timeout ends the transaction. */
-		hex_format(u->cancel_key, bytes, CANCEL_KEY_SIZE / 2);
+	arc4random_buf(bytes, sizeof(bytes));
+	hex_format(u->cancel_key, bytes, sizeof(bytes));
 }
 
 bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_request *r)

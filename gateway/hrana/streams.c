@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <malloc.h>
-#include <openssl/rand.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,8 +32,6 @@ struct streams {
 	struct stream_chain buckets[BUCKETS];
 	struct stream_list idle;
 	size_t count, idle_bytes;
-	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
-	size_t random_left;
 	struct outcomes outcomes;
 };
 
@@ -217,27 +214,24 @@ bool streams_roll_back(struct streams *t, uint64_t key, const char *id)
 	return is_found;
 }
 
-/* Draws a number other than 0. Mutex held. */
-static bool draw(struct streams *t, uint64_t *out)
+/* Draws a number other than 0. */
+static uint64_t draw(void)
 {
-	if (t->random_left == 0) {
-		if (RAND_bytes(t->random, sizeof(t->random)) != 1)
-			return false;
-		t->random_left = sizeof(t->random);
-	}
-	t->random_left -= sizeof(*out);
-	*out = load_u64le(t->random + t->random_left);
-	return *out != 0 || draw(t, out);
+	uint64_t number = 0;
+
+	while (number == 0)
+		arc4random_buf(&number, sizeof(number));
+	return number;
 }
 
 bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 {
-	uint64_t key = s->key, nonce = 0;
+	const uint64_t key = keeps_key ? s->key : draw(), nonce = draw();
 	bool fits;
 
 	assert(!keeps_key || key != 0);
 	pthread_mutex_lock(&t->mutex);
-	fits = has_room(t, stream_bytes(&s->stream)) && draw(t, &nonce) && (keeps_key || draw(t, &key));
+	fits = has_room(t, stream_bytes(&s->stream));
 	if (fits)
 		give_key(t, s, key, nonce);
 	pthread_mutex_unlock(&t->mutex);
