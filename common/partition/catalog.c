@@ -155,46 +155,6 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 	return rc;
 }
 
-/* Replaces a borrowed text, which may be NULL, by a copy. */
-static void own_text(char **text, bool *failed)
-{
-	if (*text == NULL)
-		return;
-	*text = strdup(*text);
-	*failed |= *text == NULL;
-}
-
-struct catalog *catalog_copy_next(const struct catalog *c)
-{
-	const size_t first = offsetof(struct catalog, version); /* Other threads may change the count of references. */
-	struct catalog *next = malloc(sizeof(*next));
-	struct catalog_table *tables = calloc(c->table_count + 1, sizeof(*tables));
-	bool failed = false;
-
-	if (next == NULL || tables == NULL) {
-		free(next);
-		free(tables);
-		return NULL;
-	}
-	memcpy((char *)next + first, (const char *)c + first, sizeof(*c) - first);
-	atomic_init(&next->references, 1);
-	next->version++;
-	next->tables = tables;
-	next->table_capacity = c->table_count + 1;
-	for (size_t i = 0; i < c->table_count; i++) {
-		tables[i] = c->tables[i];
-		own_text(&tables[i].name, &failed);
-		own_text(&tables[i].key, &failed);
-		own_text(&tables[i].id, &failed);
-	}
-	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0;)
-		own_text(&next->partitions[p].addresses, &failed);
-	if (!failed)
-		return next;
-	catalog_unref(next);
-	return NULL;
-}
-
 struct catalog *catalog_ref(const struct catalog *c)
 {
 	struct catalog *shared = (struct catalog *)(uintptr_t)c;

@@ -120,9 +120,6 @@ struct catalog {
  * must allow PRAGMAs. Returns an SQLite result code, SQLITE_CORRUPT for rows that contradict each other. */
 int catalog_read(sqlite3 *db, struct catalog **out);
 
-/* A copy of c with the next version. NULL: memory is short. */
-struct catalog *catalog_copy_next(const struct catalog *c);
-
 /* Whether the statement creates a table, drops an index, or indexes, alters or drops an ordinary table. Such DDL reads
  * no rows of the catalog's tables, and leaves their entries as they are. After an error the answer is no. */
 bool catalog_is_ordinary_ddl(const struct catalog *c, const char *sql, const char *end);

@@ -93,20 +93,6 @@ void group_forget_catalog(struct query_conn *c)
 	c->group->data_version = conn_data_version(c);
 }
 
-void group_advance_catalog(struct query_conn *c)
-{
-	struct conn_group *g = c->group;
-	struct catalog *next = g->is_known ? catalog_copy_next(g->catalog) : NULL;
-
-	group_forget_catalog(c);
-	if (next == NULL)
-		return;
-	catalog_unref(g->catalog);
-	g->catalog = next;
-	g->mark++;
-	g->is_known = true;
-}
-
 bool group_has_catalog(struct query_conn *c)
 {
 	return sql_table_exists(c->db, "main", "_grizzly_group");

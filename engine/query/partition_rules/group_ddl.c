@@ -254,16 +254,9 @@ static void follow_tables(struct query_conn *c, const char *sql, struct query_er
 	}
 }
 
-/* Reading the catalog again costs more than most DDL, and a migration would do it after each statement. */
-static bool changes_only_version(const struct conn_group *g, const char *sql)
-{
-	return g->is_known && catalog_is_ordinary_ddl(g->catalog, sql, sql + strlen(sql));
-}
-
 enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error)
 {
 	const struct counter_values counters = counters_get(&c->counters);
-	const bool keeps_catalog = changes_only_version(c->group, sql);
 
 	error->code = QUERY_OK;
 	if (c->group->claim != NULL && !c->group->claim->all)
@@ -277,14 +270,10 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 		error->reason = QUERY_REASON_STALE_CATALOG; /* so the router tries again */
 		return QUERY_CONFLICT;
 	}
-	if (!keeps_catalog)
-		follow_tables(c, sql, error);
+	follow_tables(c, sql, error);
 	schema_run(c, error, "UPDATE _grizzly_group SET version = version + 1");
 	counters_set(&c->counters, &counters);
-	if (keeps_catalog && error->code == QUERY_OK)
-		group_advance_catalog(c);
-	else
-		group_forget_catalog(c);
+	group_forget_catalog(c);
 	c->group->has_ddl = true;
 	return error->code;
 }

@@ -64,8 +64,6 @@ enum query_code group_begin_write(struct query_conn *c, const struct partition_c
 				  struct query_error *error);
 /* Brings the catalog and the row check up to date after c has changed the catalog. */
 enum query_code group_resume(struct query_conn *c, struct query_error *error);
-/* Like group_forget_catalog(), after c has changed only the catalog's version, by one. It keeps what it knows. */
-void group_advance_catalog(struct query_conn *c);
 bool group_has_catalog(struct query_conn *c); /* by the schema that c has loaded */
 
 /* group_rows.c */

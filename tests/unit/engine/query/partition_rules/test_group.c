@@ -218,7 +218,6 @@ UNIT_TEST(ordinary_ddl_is_told_from_that_on_the_catalogs_tables)
 	fixture_fini(&b);
 }
 
-/* The writer derives its catalog from the previous one, while the reader reads it. */
 UNIT_TEST(the_catalog_is_right_after_ordinary_ddl)
 {
 	static const char *const requests[] = {
@@ -231,14 +230,14 @@ UNIT_TEST(the_catalog_is_right_after_ordinary_ddl)
 
 	begin(&b);
 	for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
-		const struct catalog *derived, *read;
+		const struct catalog *written, *read;
 
 		expect(&b, requests[i], NULL);
-		derived = group_last_catalog(b.writer);
+		written = catalog_of(b.writer);
 		read = catalog_of(b.reader);
-		UNIT_EQ(derived->version, read->version);
-		UNIT_EQ(derived->table_count, 4);
-		UNIT_STR_EQ(catalog_find_table(derived, "ord")->key, "cid");
+		UNIT_EQ(written->version, read->version);
+		UNIT_EQ(written->table_count, 4);
+		UNIT_STR_EQ(catalog_find_table(written, "ord")->key, "cid");
 	}
 	fixture_fini(&b);
 }
