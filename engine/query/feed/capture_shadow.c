@@ -52,7 +52,7 @@ static int drop_published(struct filter *f, const struct query_value *table)
 	    "AND name = ?1 || '_' || suffix COLLATE NOCASE AND "
 	    "(suffix NOT GLOB '*_*' OR '_' || suffix GLOB substr('" SQL_UNDECLARED_SHADOW "', 2))";
 	struct sql_cursor q = sql_open(f->kept.db, "%s", older_tables);
-	struct query_value name;
+	struct query_value name = {0};
 
 	sql_bind_values(&q, table, 1);
 	while (sql_next(&q))
