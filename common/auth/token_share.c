@@ -202,8 +202,7 @@ static enum db_err create_share(struct token_share *s, const uint8_t cluster_id[
 	enum db_err err;
 
 	memcpy(s->key.cluster_id, cluster_id, sizeof(s->key.cluster_id));
-	if (getentropy(s->key.secret, TOKEN_KEY_SIZE) != 0)
-		return errmsg_errno(em, errno, "cannot get random bytes");
+	arc4random_buf(s->key.secret, TOKEN_KEY_SIZE);
 	err = take_files(s, em);
 	return err == DB_OK ? store_share(s, em) : err;
 }

@@ -426,7 +426,7 @@ void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms);
 void http_delayed_due(evutil_socket_t fd, short what, void *worker);
 
 /* trace.c */
-enum db_err http_trace_init(struct http_server *s, struct errmsg *em);
+void http_trace_init(struct http_server *s);
 void http_trace_begin(struct http_request *req); /* names it */
 /* Makes a name for one that is refused before it could say its own. */
 void http_trace_refused(struct http_worker *w, const struct query_error *error, char id[QUERY_REQUEST_ID_MAX + 1]);

@@ -58,7 +58,7 @@ static void destroy(struct http_server *s)
 enum db_err http_server_create(struct http_server **out, const struct http_options *options, struct errmsg *em)
 {
 	struct http_server *s = calloc(1, sizeof(*s));
-	enum db_err err;
+	enum db_err err = DB_OK;
 
 	*out = NULL;
 	if (s == NULL)
@@ -71,11 +71,11 @@ enum db_err http_server_create(struct http_server **out, const struct http_optio
 	pthread_mutex_init(&s->failures_lock, NULL);
 	pthread_mutex_init(&s->addresses.lock, NULL);
 	pthread_mutex_init(&s->waits.lock, NULL);
-	err = http_trace_init(s, em);
+	http_trace_init(s);
 	s->workers = calloc(s->options.worker_count, sizeof(*s->workers));
-	if (err == DB_OK && (s->workers == NULL || getentropy(&s->addresses.seed, sizeof(s->addresses.seed)) != 0 ||
-			     (options->cors != NULL && http_server_set_cors(s, options->cors) != DB_OK)))
+	if (s->workers == NULL || (options->cors != NULL && http_server_set_cors(s, options->cors) != DB_OK))
 		err = errmsg_set(em, DB_NOMEM, "HTTP server: out of memory");
+	arc4random_buf(&s->addresses.seed, sizeof(s->addresses.seed));
 	s->throttle.seed = s->addresses.seed;
 	while (err == DB_OK && s->worker_count < s->options.worker_count) {
 		err = http_worker_start(&s->workers[s->worker_count], s, s->worker_count, em);

@@ -12,29 +12,24 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
 #define LINES_MAX 10u /* a second, of a code */
 
-enum db_err http_trace_init(struct http_server *s, struct errmsg *em)
+void http_trace_init(struct http_server *s)
 {
 	static const char letters[] = "abcdefghijkmnpqrstuvwxyz23456789";
-	unsigned char drawn[8];
-	char boot[sizeof(drawn) + 1] = "";
-	size_t i;
+	char boot[8 + 1] = "";
 
-	if (getentropy(drawn, sizeof(drawn)) != 0)
-		return errmsg_set(em, DB_IO, "HTTP server: cannot get random bytes");
-	for (i = 0; i < sizeof(drawn); i++)
-		boot[i] = letters[drawn[i] % (sizeof(letters) - 1)];
+	for (size_t i = 0; i < sizeof(boot) - 1; i++)
+		boot[i] = letters[arc4random_uniform(sizeof(letters) - 1)];
 	snprintf(s->trace_prefix, sizeof(s->trace_prefix), "%.20s-%s-",
 		 s->options.name != NULL ? s->options.name : "http", boot);
 	s->trace_prefix_len = strlen(s->trace_prefix);
-	return DB_OK;
 }
 
 static void make_id(struct http_worker *w, char out[QUERY_REQUEST_ID_MAX + 1])

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -200,8 +199,7 @@ enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const stru
 	char name[SEGMENT_NAME_MAX];
 	enum db_err err;
 
-	if (getrandom(&s->salt, sizeof(s->salt), 0) != (ssize_t)sizeof(s->salt))
-		return errmsg_errno(em, errno, "no random bytes for the salt of a log segment");
+	arc4random_buf(&s->salt, sizeof(s->salt));
 	s->version = SEGMENT_VERSION;
 	s->first_lsn = first->lsn;
 	s->prev_checksum = first->prev_checksum;

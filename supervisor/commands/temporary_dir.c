@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -94,8 +93,7 @@ static enum db_err make_unlocked(struct temporary_dir *dir, const char *parent, 
 	uint8_t id[ID_BYTES];
 	enum db_err err;
 
-	if (getrandom(id, sizeof(id), 0) != sizeof(id))
-		return errmsg_errno(em, errno, "cannot choose a name for the directory");
+	arc4random_buf(id, sizeof(id));
 	hex_format(name + strlen(PREFIX), id, sizeof(id));
 	err = set_path(dir, parent, name, em);
 	if (err == DB_OK && mkdir(dir->path, 0700) != 0)

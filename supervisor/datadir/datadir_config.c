@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -36,13 +35,12 @@
 #define LAST_GIVEN_PATH DATADIR_RUN "/config.last"
 #define IGNORED         "\nwarning: --%s is ignored: "
 
-static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *o, struct errmsg *em)
+static void new_cluster_id(uint8_t id[16], const struct datadir_options *o)
 {
-	if (o->cluster_id != NULL) {
+	if (o->cluster_id != NULL)
 		memcpy(id, o->cluster_id, 16);
-		return DB_OK;
-	}
-	return getrandom(id, 16, 0) == 16 ? DB_OK : errmsg_errno(em, errno, "cannot make a cluster id");
+	else
+		arc4random_buf(id, 16);
 }
 
 /* DB_INVALID: an option has another value than cluster.json. Only a stopped host can take a name. */
@@ -169,17 +167,14 @@ static void insert_members(struct buf *out, const struct buf *text, const struct
 }
 
 /* Replaces the cluster id wherever it stands in text; all ids have the same length. */
-static enum db_err renew_cluster_id(struct buf *text, const struct cluster_config *c, const struct datadir_options *o,
-				    struct errmsg *em)
+static void renew_cluster_id(struct buf *text, const struct cluster_config *c, const struct datadir_options *o)
 {
 	uint8_t id[16];
-	enum db_err err = new_cluster_id(id, o, em);
-	size_t i;
 
-	for (i = 0; err == DB_OK && i + 32 <= text->len; i++)
+	new_cluster_id(id, o);
+	for (size_t i = 0; i + 32 <= text->len; i++)
 		if (strncasecmp((const char *)text->data + i, hex_id(c->cluster_id).text, 32) == 0)
 			memcpy(text->data + i, hex_id(id).text, 32);
-	return err;
 }
 
 /* Adds "insecure" and "tls" as members for insert_members(), where the options set them and c does not. */
@@ -212,12 +207,10 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 
 	err = read_given(c, &text, o, em);
 	if (err == DB_OK && o->new_cluster && config_has_id(c))
-		err = renew_cluster_id(&text, c, o, em);
+		renew_cluster_id(&text, c, o);
 	if (err == DB_OK && !config_has_id(c)) {
-		err = new_cluster_id(id, o, em);
-		buf_puts(&members, "\n\t\"cluster\": \"");
-		hex_put(&members, id, sizeof(id));
-		buf_puts(&members, "\"");
+		new_cluster_id(id, o);
+		buf_printf(&members, "\n\t\"cluster\": \"%s\"", hex_id(id).text);
 	}
 	if (err == DB_OK)
 		err = put_security(&members, c, o, em);
@@ -273,8 +266,7 @@ static enum db_err create_config(struct cluster_config *c, const struct datadir_
 	err = put_security(&members, c, o, em); /* config_put_new() has these settings in comments only */
 	if (err == DB_OK)
 		err = take_options(c, o, em);
-	if (err == DB_OK)
-		err = new_cluster_id(c->cluster_id, o, em);
+	new_cluster_id(c->cluster_id, o);
 	c->name[0] = '\0'; /* store_name() adds it, once the start has not been refused */
 	config_put_new(&text, c);
 	if (text.failed)
