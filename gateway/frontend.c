@@ -254,10 +254,7 @@ static enum db_err open_conn(struct front_worker *w, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	store_check_once_a_round(db, http_worker_round(w->worker));
-	err = query_conn_create(&w->conn, db, &conn_options, em);
-	if (err != DB_OK)
-		sqlite3_close(db);
-	return err;
+	return query_conn_create(&w->conn, db, &conn_options, em);
 }
 
 /* It is on no list. */

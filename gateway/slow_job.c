@@ -48,11 +48,8 @@ static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, 
 						   .watch_reads = store_watch_reads,
 						   .yields = slow_turns_must_break_off,
 						   .yields_arg = t};
-	enum db_err err = query_conn_create(conn, db, &options, em);
 
-	if (err != DB_OK)
-		sqlite3_close(db);
-	return err;
+	return query_conn_create(conn, db, &options, em);
 }
 
 /* A request with "as_of" needs a connection whose writes nobody else sees (engine/query/feed/past.h). */

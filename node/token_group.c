@@ -205,8 +205,8 @@ static void follow_catalog(struct token_group *g)
 
 	if (g->conn == NULL && (store_open_reader(g->env->own.store, &db, NULL) != DB_OK ||
 				query_conn_create(&g->conn, db, &options, NULL) != DB_OK))
-		sqlite3_close(db);
-	if (g->conn == NULL || group_catalog(g->conn, &c, &error) != QUERY_OK || c == NULL || c == g->catalog)
+		return;
+	if (group_catalog(g->conn, &c, &error) != QUERY_OK || c == NULL || c == g->catalog)
 		return;
 	if (g->catalog != NULL && g->catalog->revision != c->revision)
 		memset(g->due_ms, 0, sizeof(g->due_ms));

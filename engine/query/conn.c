@@ -126,8 +126,10 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	int rc;
 
 	*out = NULL;
-	if (c == NULL)
+	if (c == NULL) {
+		sqlite3_close(db);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
+	}
 	c->db = db;
 	c->pace.db = db;
 	c->randomness.tape = &c->random;
@@ -169,6 +171,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		  : conn_db_error(c, rc == SQLITE_OK ? SQLITE_NOMEM : rc, em, "cannot set up a connection");
 	if (err != DB_OK) {
 		release(c);
+		sqlite3_close(db);
 		return err;
 	}
 	if (options->extensions != NULL)

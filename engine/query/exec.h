@@ -44,9 +44,8 @@ struct query_conn_options {
 	uint64_t event_bytes_max; /* of one transaction in the change feed; 0: no limit */
 };
 
-/* Takes db on DB_OK (query_conn_free() closes it); on error it stays the caller's. Foreign keys are enforced,
- * SQLite's defensive mode is on, and neither clients nor the schema reach functions and modules that are not allowed.
- */
+/* Takes db: query_conn_free() closes it, and so does an error. Foreign keys are enforced, SQLite's defensive mode is
+ * on, and neither clients nor the schema reach functions and modules that are not allowed. */
 enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct query_conn_options *options,
 			      struct errmsg *em);
 void query_conn_free(struct query_conn *c); /* NULL is fine */

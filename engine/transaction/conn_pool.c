@@ -63,17 +63,16 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	struct errmsg em = {.text = "out of memory"};
 	sqlite3 *db = NULL;
 
-	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
-	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=750", NULL, NULL, NULL) == SQLITE_OK &&
-	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
+	if (p == NULL || store_open_trial(pool->store, &db, &em) != DB_OK ||
+	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=750", NULL, NULL, NULL) != SQLITE_OK) {
+		sqlite3_close(db);
+	} else if (query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
 		adoption_track_reads(db);
 		if (grizzly_rows_register(db) == SQLITE_OK)
 			return p;
 		query_conn_free(p->conn);
-		db = NULL;
 	}
 	query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	sqlite3_close(db);
 	free(p);
 	return NULL;
 }

@@ -253,10 +253,8 @@ static enum query_code open_snapshot(struct follower *f)
 	int rc;
 
 	if (store_open_reader(node->store, &db, &em) != DB_OK ||
-	    query_conn_create(&f->snapshot_conn, db, &options, &em) != DB_OK) {
-		sqlite3_close(db);
+	    query_conn_create(&f->snapshot_conn, db, &options, &em) != DB_OK)
 		return query_error_set(&f->error, QUERY_INTERNAL, "%s", em.text);
-	}
 	if (f->reader.is_group &&
 	    group_feed_snapshot(f->live.worker->frontend, db, &f->group_rows, &f->error) != QUERY_OK)
 		return f->error.code;

@@ -394,9 +394,8 @@ enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqli
 	options.extensions = w->options.extensions;
 	options.receipts = w->options.receipts;
 	options.event_bytes_max = store_transaction_bytes_max(w->options.store);
-	if ((err = query_conn_create(out, db, &options, em)) != DB_OK)
-		sqlite3_close(db);
-	else if (grizzly_rows_register(db) != SQLITE_OK) /* a query_conn keeps none of the modules before */
+	err = query_conn_create(out, db, &options, em);
+	if (err == DB_OK && grizzly_rows_register(db) != SQLITE_OK) /* a query_conn keeps none of the modules before */
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	return err;
 }

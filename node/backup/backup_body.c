@@ -123,11 +123,12 @@ static struct query_conn *take_connection(struct body *b, sqlite3 *db, struct er
 	const struct query_conn_options options = {.extensions = b->env->extensions};
 	struct query_conn *c = NULL;
 
-	if (em->err != DB_OK || query_conn_create(&c, db, &options, em) != DB_OK) {
+	if (em->err != DB_OK)
 		sqlite3_close(db);
-		fail(b, em->text);
-	}
-	return c;
+	else if (query_conn_create(&c, db, &options, em) == DB_OK)
+		return c;
+	fail(b, em->text);
+	return NULL;
 }
 
 static bool copy_into(struct body *b, struct query_conn *reader, const char *path)

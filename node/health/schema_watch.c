@@ -103,10 +103,7 @@ enum db_err schema_watch_create(struct schema_watch **out, struct store *store, 
 	err = store_open_reader(store, &db, em);
 	if (err == DB_OK)
 		err = query_conn_create(&w->conn, db, &options, em);
-	if (err == DB_OK)
-		return thread_start(&w->thread, "schema-watch", 0, run, w, em);
-	sqlite3_close(db);
-	return err;
+	return err == DB_OK ? thread_start(&w->thread, "schema-watch", 0, run, w, em) : err;
 }
 
 void schema_watch_free(struct schema_watch *w)

@@ -343,15 +343,18 @@ enum query_code planner_fork(const struct planner *p, struct planner **out, stru
 {
 	const struct query_conn_options options = {.node_id = p->conn->options.node_id,
 						   .extensions = p->conn->options.extensions};
-	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct errmsg em = {0};
 	struct planner *fork = calloc(1, sizeof(*fork));
 	sqlite3 *db = NULL;
 
 	*out = NULL;
 	if (fork == NULL || sqlite3_open(":memory:", &db) != SQLITE_OK ||
-	    sqlite3_exec(db, "PRAGMA temp_store=memory", NULL, NULL, NULL) != SQLITE_OK ||
-	    query_conn_create(&fork->conn, db, &options, &em) != DB_OK) {
+	    sqlite3_exec(db, "PRAGMA temp_store=memory", NULL, NULL, NULL) != SQLITE_OK) {
 		sqlite3_close(db);
+		free(fork);
+		return query_error_set_memory(error);
+	}
+	if (query_conn_create(&fork->conn, db, &options, &em) != DB_OK) {
 		free(fork);
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	}

@@ -48,11 +48,12 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 		return QUERY_OK;
 	sqlite3_file_control(c->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
 	if (sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
-			    vfs != NULL ? vfs->zName : NULL) != SQLITE_OK ||
-	    query_conn_create(&r->here, db, &options, &em) != DB_OK) {
+			    vfs != NULL ? vfs->zName : NULL) != SQLITE_OK) {
 		sqlite3_close(db);
-		return query_error_set(error, QUERY_INTERNAL, "%s", em.text[0] != '\0' ? em.text : "out of memory");
+		return query_error_set_memory(error);
 	}
+	if (query_conn_create(&r->here, db, &options, &em) != DB_OK)
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	r->here_is_spoiled =
 	    sqlite3_create_function(db, "grizzly_owns", 1, SQLITE_UTF8, NULL, refuse_owns, NULL, NULL) != SQLITE_OK;
 	return r->here_is_spoiled ? query_error_set_memory(error) : QUERY_OK;

@@ -41,10 +41,8 @@ static enum query_code replay(struct query_conn **out, const struct cut_reader *
 	int rc;
 
 	if (store_open_trial(frontend_get_options(r->frontend)->store, &db, &em) != DB_OK ||
-	    query_conn_create(out, db, &like->options, &em) != DB_OK) {
-		sqlite3_close(db);
+	    query_conn_create(out, db, &like->options, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	}
 	c = *out;
 	c->guard.yields = NULL;
 	store_read_at(c->db, &r->view.hold);

@@ -231,7 +231,6 @@ enum query_code group_io_connect(struct group_io *io)
 	if (io->conn != NULL || (store_open_reader(o->store, &db, &em) == DB_OK &&
 				 query_conn_create(&io->conn, db, &options, &em) == DB_OK))
 		return QUERY_OK;
-	sqlite3_close(db);
 	return query_error_set(&io->error, QUERY_INTERNAL, "%s", em.text);
 }
 

@@ -251,11 +251,12 @@ static enum query_code open_file(struct query_conn **out, const struct query_con
 	if (sqlite3_open(":memory:", &db) != SQLITE_OK ||
 	    sqlite3_deserialize(db, "main", load->bytes, (sqlite3_int64)load->len, (sqlite3_int64)load->len,
 				SQLITE_DESERIALIZE_READONLY) != SQLITE_OK ||
-	    sqlite3_exec(db, "PRAGMA cell_size_check=ON; PRAGMA schema_version", NULL, NULL, NULL) != SQLITE_OK)
+	    sqlite3_exec(db, "PRAGMA cell_size_check=ON; PRAGMA schema_version", NULL, NULL, NULL) != SQLITE_OK) {
 		errmsg_set(&em, DB_INVALID, "%s", sqlite3_errmsg(db));
-	else if (query_conn_create(out, db, &options, &em) == DB_OK)
+		sqlite3_close(db);
+	} else if (query_conn_create(out, db, &options, &em) == DB_OK) {
 		return QUERY_OK;
-	sqlite3_close(db);
+	}
 	return query_error_set(error, em.err == DB_NOMEM ? QUERY_INTERNAL : QUERY_BAD_REQUEST,
 			       "SQLite cannot read the file: %s", em.text);
 }
