@@ -148,13 +148,13 @@ static bool checkpoint(struct checkpointer *c, uint64_t keep_lsn)
 
 	if (started_ms < c->checkpoint_ms)
 		return false;
-	store_get_status(c->env->own.store, &before);
+	before = store_get_status(c->env->own.store);
 	if (store_checkpoint(c->env->own.store, keep_lsn, &em) != DB_OK) {
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 		schedule_retry(c, em.err);
 		return false;
 	}
-	store_get_status(c->env->own.store, &after);
+	after = store_get_status(c->env->own.store);
 	if (after.checkpoint_lsn > before.checkpoint_lsn) /* else a reader or a snapshot holds it back */
 		log_info("checkpoint took %" PRIu64 " ms lsn=%" PRIu64, clock_mono_ms() - started_ms,
 			 after.checkpoint_lsn);
@@ -166,9 +166,8 @@ static void shorten_log(struct checkpointer *c, uint64_t keep_lsn, size_t spares
 {
 	struct store *store = c->env->own.store;
 	struct wal *wal = store_wal(store);
-	struct store_status status;
+	const struct store_status status = store_get_status(store);
 
-	store_get_status(store, &status);
 	if (status.first_lsn < keep_lsn)
 		store_trim(store, keep_lsn);
 	wal_drop_spares(wal, spares);

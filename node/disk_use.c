@@ -38,13 +38,12 @@ struct retention_policy disk_use_policy(const struct node_env *env)
 struct retention_disk disk_use_measure(const struct node_env *env, uint64_t free_bytes)
 {
 	const int64_t growth = store_checkpoint_growth(env->own.store);
-	struct store_status store;
 
-	store_get_status(env->own.store, &store);
 	return (struct retention_disk){.free_bytes = free_bytes,
 				       .growth_bytes = (uint64_t)MAX(growth, 0),
 				       .segment_bytes = wal_bytes_from(store_wal(env->own.store), 0),
-				       .db_bytes = (uint64_t)store.db_size_pages * WAL_PAGE_SIZE,
+				       .db_bytes =
+					   (uint64_t)store_get_status(env->own.store).db_size_pages * WAL_PAGE_SIZE,
 				       .is_low = disk_watch_is_low(env->disk)};
 }
 
@@ -69,7 +68,7 @@ static struct log_need find_need(const struct node_env *env)
 		note_need(&need, archive.archived_lsn + 1, "the archive");
 	for (size_t i = 0; i < peer_count; i++)
 		note_need(&need, peers[i].held_lsn, peers[i].id);
-	store_get_status(env->own.store, &store);
+	store = store_get_status(env->own.store);
 	/* No checkpoint is made for segments that the others keep anyway. */
 	if (wal_bytes_from(wal, store.checkpoint_lsn + 1) > wal_bytes_from(wal, need.lsn))
 		note_need(&need, store.checkpoint_lsn + 1, "the next checkpoint or a long read");

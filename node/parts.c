@@ -101,7 +101,7 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 		err = scrubber_create(&env->scrubber, env, em);
 	if (err != DB_OK)
 		return err;
-	store_get_status(env->own.store, &status);
+	status = store_get_status(env->own.store);
 	log_info("opened %s in %" PRIu64 " ms: lsn=%" PRIu64 " term=%" PRIu64 " checkpoint=%" PRIu64 "%s",
 		 env->options.id, clock_mono_ms() - env->started_ms, status.tip.lsn, status.tip.term,
 		 status.checkpoint_lsn, env->own.standing == STANDING_REBUILD ? " rebuilding" : "");

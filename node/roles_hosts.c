@@ -93,11 +93,10 @@ void roles_look_after_hosts(struct roles *r)
 static void read_tip_members(void *arg)
 {
 	struct roles *r = arg;
-	struct store_status store;
+	const struct store_status store = store_get_status(r->env->own.store);
 	struct members members;
 	struct errmsg em = {0};
 
-	store_get_status(r->env->own.store, &store);
 	if (store.tip_checksum == r->tip_members_checksum || store.applied_lsn != store.tip.lsn)
 		return;
 	if (members_table_read(&members, r->env->own.store, r->env->config.cluster_id, &em) != DB_OK) {

@@ -221,9 +221,8 @@ static uint64_t io_visible_lsn(void *arg)
 
 static uint64_t io_applied_lsn(void *arg, uint64_t *db_checksum)
 {
-	struct store_status status;
+	const struct store_status status = store_get_status(store_of(arg));
 
-	store_get_status(store_of(arg), &status);
 	if (db_checksum != NULL)
 		*db_checksum = status.db_checksum;
 	return status.applied_lsn;

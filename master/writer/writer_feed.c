@@ -77,12 +77,7 @@ static bool attempt(struct writer *w, work_fn *work, const char *verb)
 /* As conn_ask(), with this cluster's id in ?1. */
 static enum query_code ask_with_cluster(struct writer *w, const char *sql, int64_t *answer, struct query_error *error)
 {
-	struct store_status status;
-	char cluster[2 * sizeof(status.cluster_id) + 1];
-
-	store_get_status(w->options.store, &status);
-	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
-	return conn_ask(w->conn, sql, cluster, answer, error);
+	return conn_ask(w->conn, sql, hex_id(store_get_status(w->options.store).cluster_id).text, answer, error);
 }
 
 static enum query_code sign(struct writer *w, struct query_error *error)
@@ -194,12 +189,10 @@ static bool is_unwritten_restore(struct writer *w)
 {
 	struct wal *wal = store_wal(w->options.store);
 	const uint64_t lsn = writer_last_write(wal).lsn;
-	struct store_status status;
 	struct wal_record next;
 
-	store_get_status(w->options.store, &status);
 	return lsn > 1 && wal_read(wal, lsn + 1, &next, NULL) == DB_OK &&
-	       next.prev_checksum == load_u64le(status.cluster_id);
+	       next.prev_checksum == load_u64le(store_get_status(w->options.store).cluster_id);
 }
 
 /* As check_sinks(), for a database that has never had a feed. The lost records may have started one. */

@@ -26,9 +26,8 @@ static void name_master(char name[INDEX_MASTER_MAX], const struct store_status *
 void writer_take_over(struct writer *w)
 {
 	char former[INDEX_MASTER_MAX], master[INDEX_MASTER_MAX];
-	struct store_status status;
+	const struct store_status status = store_get_status(w->options.store);
 
-	store_get_status(w->options.store, &status);
 	name_master(former, &status, writer_last_write(store_wal(w->options.store)).term);
 	name_master(master, &status, status.tip.term);
 	index_libraries_take_over(w->conn, former, master);

@@ -293,13 +293,11 @@ static bool is_fenced(struct archiver *a)
 /* last_time: the node stops, so all that is committed is due. */
 void archiver_work_as_master(struct archiver *a, bool last_time)
 {
-	struct store_status store;
+	const struct store_status store = store_get_status(a->env->own.store);
 	struct errmsg em = {0};
 	enum db_err err = DB_OK;
-	bool writes;
+	bool writes = store.visible_lsn > atomic_load(&a->env->archived_lsn);
 
-	store_get_status(a->env->own.store, &store);
-	writes = store.visible_lsn > atomic_load(&a->env->archived_lsn);
 	if (writes && atomic_load(&a->waiting_since_ms) == 0)
 		note_waiting(a);
 	if (is_fenced(a) || (!last_time && clock_mono_ms() < a->not_before_ms))

@@ -53,11 +53,10 @@ static enum db_err stand_in(struct archiver *a, struct errmsg *em)
 	struct archive_search search = {.target = &a->target, .store = a->env->own.store};
 	struct wal *wal = store_wal(search.store);
 	struct archive_end end = {0};
-	struct store_status store;
 	struct wal_record last;
 	enum db_err err = archive_target_open(&a->target, true, em);
+	const struct store_status store = store_get_status(search.store);
 
-	store_get_status(search.store, &store);
 	if (err == DB_OK)
 		err = list_end(a, &search.expected_lsn, em);
 	/* The mark outlasts a conflict that another host's master has ended. A current one reaches the supervisor. */

@@ -452,7 +452,7 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	struct metrics_text m = {.out = out, .labels = labels};
 
 	roles_get_status(env->roles, &node);
-	store_get_status(env->own.store, &store);
+	store = store_get_status(env->own.store);
 	snprintf(labels, sizeof(labels), "node=\"%.20s\",role=\"%s\"", env->options.id,
 		 node.role == WIRE_ROLE_MASTER ? "master" : "replica");
 	metrics_family(&m, "build_info", "gauge", "1; the version is the label.");

@@ -96,15 +96,13 @@ static void store_rows(struct sinks *s, const struct json *rows)
 static bool owns_rows(struct sinks *s, struct errmsg *em)
 {
 	const uint64_t lost_term = feed_lost_term(s->node.feed, s->term);
-	struct store_status status;
 	int rc = SQLITE_OK;
 
 	if (s->owns_rows)
 		return true;
-	store_get_status(s->node.store, &status);
 	s->owns_rows =
 	    !sql_query_int(s->node.reader.db, &rc, "SELECT 1 FROM _grizzly_feed WHERE cluster <> %Q OR term <= %llu",
-			   hex_id(status.cluster_id).text, (unsigned long long)lost_term) &&
+			   hex_id(store_get_status(s->node.store).cluster_id).text, (unsigned long long)lost_term) &&
 	    (rc == SQLITE_OK || (rc == SQLITE_ERROR && lost_term == 0)); /* SQLITE_ERROR: the feed was never started */
 	if (!s->owns_rows)
 		errmsg_set(em, DB_BUSY, "no sink runs until the master has started or resumed the change feed");

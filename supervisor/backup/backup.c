@@ -171,7 +171,7 @@ static enum db_err open_store(struct store **out, struct store_status *status, c
 
 	if (err != DB_OK)
 		return err;
-	store_get_status(*out, status);
+	*status = store_get_status(*out);
 	/* The store does not say which records were committed. All of them count, as in an election. */
 	store_set_committed(*out, status->tip.lsn);
 	return DB_OK;

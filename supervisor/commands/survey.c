@@ -45,7 +45,6 @@ static enum db_err open_store(struct survey_node *n, const char *dir, const stru
 			      struct errmsg *em)
 {
 	struct store_options options = {.dir = dir, .segment_size_bytes = config->store.segment_size_bytes};
-	struct store_status status;
 	struct store *store;
 	enum db_err err;
 
@@ -53,8 +52,7 @@ static enum db_err open_store(struct survey_node *n, const char *dir, const stru
 	err = store_open(&store, &options, em);
 	if (err != DB_OK)
 		return err;
-	store_get_status(store, &status);
-	n->last = status.tip;
+	n->last = store_get_status(store).tip;
 	store_close(store);
 	return DB_OK;
 }

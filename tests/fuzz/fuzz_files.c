@@ -358,7 +358,7 @@ static void check_open_store(const char *dir)
 		salvage(s, store_visible_lsn(s));
 		store_set_committed(s, store_tip_lsn(s));
 	}
-	store_get_status(s, &status);
+	status = store_get_status(s);
 	FUZZ_CHECK(status.checkpoint_lsn <= status.visible_lsn && status.visible_lsn <= status.applied_lsn &&
 		   status.applied_lsn <= status.tip.lsn);
 	query(s);

@@ -113,7 +113,7 @@ static inline void fixture_commit(struct fixture *f)
 	struct store_status status;
 
 	UNIT_OK(store_sync(f->s, NULL, &em), &em);
-	store_get_status(f->s, &status);
+	status = store_get_status(f->s);
 	store_set_committed(f->s, status.applied_lsn);
 }
 

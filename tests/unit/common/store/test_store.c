@@ -36,7 +36,7 @@ static void test_a_row_written_is_read_once_committed(void)
 	CU_ASSERT_EQUAL(VALUE(f.r, "select count(*) from t"), 2);
 	store_set_committed(f.s, 1);
 	CU_ASSERT_EQUAL(store_visible_lsn(f.s), 2);
-	store_get_status(f.s, &status);
+	status = store_get_status(f.s);
 	CU_ASSERT_EQUAL(status.applied_lsn, 2);
 	fixture_check_all(&f, "select sum(a) from t");
 	fixture_close(&f);
@@ -80,13 +80,13 @@ static void test_a_reader_keeps_its_snapshot_over_commits_and_checkpoints(void)
 		CU_ASSERT_EQUAL(VALUE(f.r, "select count(*) from t"), 2000);
 		CU_ASSERT_EQUAL(store_snapshot_lsn(f.r), pinned);
 	}
-	store_get_status(f.s, &status);
+	status = store_get_status(f.s);
 	CU_ASSERT_EQUAL(status.checkpoint_lsn, pinned);
 	CU_ASSERT(fixture_is_intact(f.r));
 	SQL(f.r, "commit");
 	CU_ASSERT_EQUAL(VALUE(f.r, "select count(*) from t"), 0);
 	fixture_checkpoint(&f);
-	store_get_status(f.s, &status);
+	status = store_get_status(f.s);
 	CU_ASSERT_EQUAL(status.checkpoint_lsn, status.tip.lsn);
 	fixture_check_all(&f, "select count(*) from t");
 	fixture_close(&f);
@@ -182,9 +182,9 @@ static void test_vacuum_shrinks_the_database(void)
 	fixture_commit(&f);
 	fixture_checkpoint(&f);
 	SQL(f.w, "delete from t where a > 100");
-	store_get_status(f.s, &before);
+	before = store_get_status(f.s);
 	SQL(f.w, "vacuum");
-	store_get_status(f.s, &after);
+	after = store_get_status(f.s);
 	CU_ASSERT(after.db_size_pages < before.db_size_pages / 10);
 	CU_ASSERT(fixture_verifies(f.s));
 	/* The pages come back with other content than the base file has there. */
@@ -502,7 +502,7 @@ static void test_status_and_cluster_id(void)
 	CU_ASSERT_EQUAL(store_set_cluster_id(f.s, other, &em), DB_INVALID);
 	fixture_close(&f);
 	fixture_open(&f);
-	store_get_status(f.s, &status);
+	status = store_get_status(f.s);
 	CU_ASSERT_EQUAL(memcmp(status.cluster_id, id, 16), 0);
 	fixture_close(&f);
 	memcpy(f.options.cluster_id, other, 16);

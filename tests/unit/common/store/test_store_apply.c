@@ -137,8 +137,8 @@ static void test_a_replica_becomes_byte_identical(void)
 		replicate(&p);
 		if (step % 5 == 4)
 			UNIT_OK(store_checkpoint(p.replica.s, UINT64_MAX, &em), &em);
-		store_get_status(p.master.s, &m);
-		store_get_status(p.replica.s, &r);
+		m = store_get_status(p.master.s);
+		r = store_get_status(p.replica.s);
 		CU_ASSERT_EQUAL(m.tip.lsn, r.tip.lsn);
 		CU_ASSERT_EQUAL(m.tip.term, r.tip.term);
 		CU_ASSERT_EQUAL(m.db_checksum, r.db_checksum);
@@ -169,7 +169,7 @@ static void test_gaps_forks_old_terms_and_bad_bytes_are_refused(void)
 	pair_new(&p);
 	work(p.master.w, 0);
 	UNIT_OK(send_record(&p, 1, &em), &em);
-	store_get_status(p.replica.s, &before);
+	before = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(send_record(&p, 1, &em), DB_GAP);
 	CU_ASSERT_EQUAL(send_record(&p, 3, &em), DB_GAP);
 	bytes = record_copy(p.master.s, 2, &len);
@@ -181,7 +181,7 @@ static void test_gaps_forks_old_terms_and_bad_bytes_are_refused(void)
 	for (at = 0; at < len; at += at < 100 ? 1 : 997)
 		CU_ASSERT_EQUAL(store_append_record(p.replica.s, bytes, at, &em), DB_CORRUPT);
 	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "not a record: record 2 cut short: "));
-	store_get_status(p.replica.s, &after);
+	after = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(before.tip.lsn, after.tip.lsn);
 	UNIT_OK(store_append_record(p.replica.s, bytes, len, &em), &em);
 	CU_ASSERT_EQUAL(store_apply(p.replica.s, 3, &em), DB_INVALID);
@@ -315,7 +315,7 @@ static enum db_err send_forged(struct pair *p, uint32_t pgno, uint32_t db_size_p
 	enum db_err err;
 	size_t len;
 
-	store_get_status(p->replica.s, &status);
+	status = store_get_status(p->replica.s);
 	r.lsn = status.tip.lsn + 1;
 	r.term = status.tip.term;
 	r.prev_checksum = status.tip_checksum;
@@ -347,14 +347,14 @@ static void test_forged_records_are_errors_and_change_nothing(void)
 	pair_new(&p);
 	work(p.master.w, 0);
 	replicate(&p);
-	store_get_status(p.replica.s, &before);
+	before = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(send_forged(&p, 1, before.db_size_pages, WAL_PAGES), DB_DIVERGED);
 	CU_ASSERT_EQUAL(send_forged(&p, 1, before.db_size_pages + 10, WAL_PAGES), DB_CORRUPT);
 	CU_ASSERT_EQUAL(send_forged(&p, before.db_size_pages + 2, before.db_size_pages + 2, WAL_PAGES), DB_CORRUPT);
 	CU_ASSERT_EQUAL(send_forged(&p, 0, before.db_size_pages, WAL_PAGES), DB_CORRUPT);
 	CU_ASSERT_EQUAL(send_forged(&p, UINT32_MAX, UINT32_MAX, WAL_PAGES), DB_CORRUPT);
 	CU_ASSERT_EQUAL(send_forged(&p, 1, before.db_size_pages, WAL_TERM_START), DB_CORRUPT);
-	store_get_status(p.replica.s, &after);
+	after = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(before.db_checksum, after.db_checksum);
 	CU_ASSERT_EQUAL(before.tip_checksum, after.tip_checksum);
 	work(p.master.w, 1);
@@ -385,7 +385,7 @@ static void test_an_altered_base_page_is_no_divergence(void)
 	tip = store_tip_lsn(p.master.s);
 	UNIT_OK(send_record(&p, tip, &em), &em);
 	UNIT_OK(store_apply(p.replica.s, tip, &em), &em); /* our own damage is no fault of the record */
-	store_get_status(p.replica.s, &status);
+	status = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(status.applied_lsn, tip);
 	/* Page 1 altered: found at once when the store is opened. */
 	replica_close(&p.replica);
@@ -411,7 +411,7 @@ static void test_a_cut_tail_is_forgotten_and_another_one_applies(void)
 	replicate(&p);
 	b = p.replica;
 	UNIT_OK(store_open_writer(b.s, &b.w, &em), &em);
-	store_get_status(b.s, &old);
+	old = store_get_status(b.s);
 	keep = old.tip.lsn;
 	sum = VALUE(b.w, "select sum(a) from t");
 	SQL(b.r, "begin");
@@ -421,7 +421,7 @@ static void test_a_cut_tail_is_forgotten_and_another_one_applies(void)
 	CU_ASSERT_EQUAL(store_cut(b.s, keep - 1, &em), DB_INVALID);
 	UNIT_OK(store_cut(b.s, keep, &em), &em);
 	UNIT_OK(store_cut(b.s, keep, &em), &em);
-	store_get_status(b.s, &now);
+	now = store_get_status(b.s);
 	CU_ASSERT_EQUAL(now.tip.lsn, keep);
 	CU_ASSERT_EQUAL(now.db_checksum, old.db_checksum);
 	CU_ASSERT_EQUAL(now.tip_checksum, old.tip_checksum);
@@ -460,7 +460,7 @@ static void test_a_cut_down_to_the_checkpoint_and_of_unapplied_records(void)
 		UNIT_OK(send_record(&p, store_tip_lsn(p.replica.s) + 1, &em), &em);
 	UNIT_OK(store_apply(p.replica.s, lsn + 1, &em), &em);
 	UNIT_OK(store_cut(p.replica.s, lsn, &em), &em);
-	store_get_status(p.replica.s, &status);
+	status = store_get_status(p.replica.s);
 	CU_ASSERT_EQUAL(status.applied_lsn, lsn);
 	CU_ASSERT(fixture_verifies(p.replica.s));
 	replica_close(&p.replica);

@@ -106,7 +106,7 @@ static void test_a_killed_process_leaves_exactly_a_prefix(void)
 		if (f.s == NULL)
 			return;
 		/* What may be read before anybody said what is committed is a consistent state, too. */
-		store_get_status(f.s, &status);
+		status = store_get_status(f.s);
 		CU_ASSERT(status.visible_lsn >= status.checkpoint_lsn);
 		CU_ASSERT(status.tip.lsn >= report.lsn);
 		fixture_connect(&f);
@@ -155,7 +155,7 @@ static void test_an_interrupted_checkpoint_shows_no_mixture(void)
 	setrlimit(RLIMIT_FSIZE, &limit);
 	CU_ASSERT_EQUAL(store_checkpoint(f.s, UINT64_MAX, &em), DB_IO);
 	setrlimit(RLIMIT_FSIZE, &old);
-	store_get_status(f.s, &status);
+	status = store_get_status(f.s);
 	CU_ASSERT(status.checkpoint_lsn < target);
 	SQL(f.w, "delete from t where a > 100");
 	CU_ASSERT(fixture_is_intact(f.r));

@@ -26,7 +26,7 @@ static struct trace take_trace(struct fixture *f)
 {
 	struct trace t = {0};
 
-	store_get_status(f->s, &t.status);
+	t.status = store_get_status(f->s);
 	t.sum = VALUE(f->r, "select sum(a) from t");
 	return t;
 }

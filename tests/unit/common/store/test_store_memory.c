@@ -104,11 +104,11 @@ static void test_a_commit_without_memory_changes_nothing(void)
 	fixture_open(&f);
 	SQL(f.w, "create table t(a integer primary key, b)");
 	for (n = 0; n < ATTEMPTS_MAX && hit; n++) {
-		store_get_status(f.s, &before);
+		before = store_get_status(f.s);
 		arm(n);
 		rc = fixture_try(f.w, "insert into t(b) values (randomblob(30000))"); /* segments change now and then */
 		hit = disarm();
-		store_get_status(f.s, &after);
+		after = store_get_status(f.s);
 		if (rc == SQLITE_OK) {
 			rows++;
 			CU_ASSERT_EQUAL(after.tip.lsn, before.tip.lsn + 1);
@@ -215,14 +215,14 @@ static void test_a_replica_without_memory_applies_the_record_later(void)
 		} while (err != DB_OK && n < ATTEMPTS_MAX);
 	}
 	CU_ASSERT(failures > 50);
-	store_get_status(m.s, &mine);
-	store_get_status(r.s, &theirs);
+	mine = store_get_status(m.s);
+	theirs = store_get_status(r.s);
 	CU_ASSERT_EQUAL(theirs.applied_lsn, mine.applied_lsn);
 	CU_ASSERT_EQUAL(theirs.db_checksum, mine.db_checksum);
 	CU_ASSERT(fixture_verifies(r.s));
 	store_close(r.s);
 	UNIT_OK(fixture_open_only(&r, &em), &em);
-	store_get_status(r.s, &theirs);
+	theirs = store_get_status(r.s);
 	CU_ASSERT_EQUAL(theirs.db_checksum, mine.db_checksum);
 	store_close(r.s);
 	fixture_close(&m);
@@ -280,7 +280,7 @@ static void test_a_checkpoint_without_memory_leaves_the_old_one(void)
 		err = store_checkpoint(f.s, UINT64_MAX, &em);
 		disarm();
 		CU_ASSERT(err == DB_OK || err == DB_NOMEM);
-		store_get_status(f.s, &status);
+		status = store_get_status(f.s);
 		CU_ASSERT_EQUAL(status.checkpoint_lsn, err == DB_OK ? status.visible_lsn : 0);
 		CU_ASSERT_EQUAL(VALUE(f.r, "select count(*) from t"), 60);
 	}

@@ -93,7 +93,7 @@ static void *checkpoint_all_the_time(void *arg)
 	while (!atomic_load(&run->stop)) {
 		if (store_checkpoint(run->f.s, UINT64_MAX, &em) != DB_OK)
 			atomic_fetch_add(&run->failures, 1);
-		store_get_status(run->f.s, &status);
+		status = store_get_status(run->f.s);
 		if (status.checkpoint_lsn > status.visible_lsn)
 			atomic_fetch_add(&run->failures, 1);
 		atomic_fetch_add(&run->checkpoints, 1);
