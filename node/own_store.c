@@ -42,7 +42,7 @@ static enum db_err check_schema_pages(struct store *store, struct errmsg *em)
 	enum db_err err = store_open_reader(store, &db, &why);
 
 	sqlite3_close(db);
-	store_get_damage(store, &damage);
+	damage = store_get_damage(store);
 	if (err != DB_CORRUPT || (damage.pages == 0 && store_is_verifiable(store)))
 		return DB_OK;
 	return errmsg_set(em, DB_CORRUPT, "%s: %s", damage.pages > 0 ? damage.text : "main.db is damaged", why.text);
@@ -57,7 +57,7 @@ static enum db_err try_open(struct own_store *o, struct errmsg *em)
 	peer_copies_serve(o->env->copies, o->kept);
 	if (err != DB_OK)
 		return err;
-	store_get_damage(o->kept, &damage);
+	damage = store_get_damage(o->kept);
 	if (damage.sums == STORE_SUMS_WRONG && store_tend_sums(o->kept) == STORE_SUMS_WRONG)
 		return errmsg_set(em, DB_CORRUPT, "%s", damage.text);
 	return check_schema_pages(o->kept, em);

@@ -291,7 +291,6 @@ enum db_err parts_start(struct node_env *env, struct errmsg *em)
 static void leave_clients(struct node_env *env, uint64_t wait_ms)
 {
 	uint64_t until_ms = clock_mono_ms() + wait_ms;
-	struct http_counters counters;
 	struct roles_view view;
 
 	if (env->server == NULL || env->roles == NULL || env->endpoint_fd < 0)
@@ -301,8 +300,8 @@ static void leave_clients(struct node_env *env, uint64_t wait_ms)
 		view = roles_get_view(env->roles);
 		if (view.role != WIRE_ROLE_REPLICA || !view.ready)
 			return;
-		http_server_get_counters(env->server, &counters);
-	} while (counters.connections_open > 0 && clock_mono_ms() < until_ms && poll(NULL, 0, 10) == 0);
+	} while (http_server_get_counters(env->server).connections_open > 0 && clock_mono_ms() < until_ms &&
+		 poll(NULL, 0, 10) == 0);
 	if (!roles_serves_endpoint(env->roles, &view))
 		return;
 	http_server_set_accepting(env->server, env->endpoint_listener, false);

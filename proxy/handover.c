@@ -49,12 +49,10 @@ static struct drain_facts gather_facts(const struct proxy *p, uint64_t now_ms)
 {
 	const uint64_t signal_ms = p->handover.drain.began_ms;
 	struct drain_facts facts = {0};
-	struct http_counters counters;
 	const struct journal *j;
 	const struct job *job;
 
-	http_server_get_counters(p->handover.server, &counters);
-	facts.has_connections = counters.connections_open > 0;
+	facts.has_connections = http_server_get_counters(p->handover.server).connections_open > 0;
 	TAILQ_FOREACH(job, &p->jobs, listed) {
 		if (job->http == NULL || job->is_endless)
 			continue;

@@ -201,20 +201,20 @@ void remote_pool_free(struct remote_pool *p)
 
 /* ---- figures */
 
-void remote_pool_get_counters(const struct remote_pool *p, struct remote_pool_counters *out)
+struct remote_pool_counters remote_pool_get_counters(const struct remote_pool *p)
 {
 	const struct http_client_counters *client = http_client_counters(p->client);
 
-	out->requests_total = atomic_load(&p->requests);
-	out->failures_total = atomic_load(&p->failures);
-	out->retries_total = client->resent_total;
-	out->backoff_refusals_total = atomic_load(&p->refusals);
-	out->waited_total = atomic_load(&p->waited);
-	out->connections_opened_total = client->connections_opened_total;
-	out->reused_total = client->reused_total;
-	out->connections_open = client->connections_open;
-	out->in_flight = atomic_load(&p->in_flight);
-	out->queued = atomic_load(&p->queued);
+	return (struct remote_pool_counters){.requests_total = atomic_load(&p->requests),
+					     .failures_total = atomic_load(&p->failures),
+					     .retries_total = client->resent_total,
+					     .backoff_refusals_total = atomic_load(&p->refusals),
+					     .waited_total = atomic_load(&p->waited),
+					     .connections_opened_total = client->connections_opened_total,
+					     .reused_total = client->reused_total,
+					     .connections_open = client->connections_open,
+					     .in_flight = atomic_load(&p->in_flight),
+					     .queued = atomic_load(&p->queued)};
 }
 
 static bool is_listed(const struct remote_address *a, uint64_t now_ms)

@@ -60,7 +60,7 @@ struct remote_pool_counters {
 	uint64_t connections_open, in_flight, queued;
 };
 /* Any thread. */
-void remote_pool_get_counters(const struct remote_pool *p, struct remote_pool_counters *out);
+struct remote_pool_counters remote_pool_get_counters(const struct remote_pool *p);
 
 /* An address asked in the last ten minutes, or being asked. */
 struct remote_pool_address {

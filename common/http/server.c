@@ -189,26 +189,26 @@ uint64_t http_server_cpu_us(const struct http_server *s)
 	return us;
 }
 
-void http_server_get_counters(struct http_server *s, struct http_counters *out)
+struct http_counters http_server_get_counters(struct http_server *s)
 {
-	const struct http_counters *c;
-	unsigned i, class;
+	struct http_counters sum = {0};
 
-	memset(out, 0, sizeof(*out));
-	for (i = 0; i < s->worker_count; i++) {
-		c = &s->workers[i].counts;
-		out->connections_open += c->connections_open;
-		out->connections_total += c->connections_total;
-		out->requests_total += c->requests_total;
-		out->requests_in_flight += c->requests_in_flight;
-		out->connections_evicted_total += c->connections_evicted_total;
-		out->connections_refused_total += c->connections_refused_total;
-		out->auth_failures_total += c->auth_failures_total;
-		out->auth_delayed_total += c->auth_delayed_total;
-		out->auth_refused_total += c->auth_refused_total;
-		for (class = 0; class < 6; class ++)
-			out->replies_by_class[class] += c->replies_by_class[class];
+	for (unsigned i = 0; i < s->worker_count; i++) {
+		const struct http_counters *c = &s->workers[i].counts;
+
+		sum.connections_open += c->connections_open;
+		sum.connections_total += c->connections_total;
+		sum.requests_total += c->requests_total;
+		sum.requests_in_flight += c->requests_in_flight;
+		sum.connections_evicted_total += c->connections_evicted_total;
+		sum.connections_refused_total += c->connections_refused_total;
+		sum.auth_failures_total += c->auth_failures_total;
+		sum.auth_delayed_total += c->auth_delayed_total;
+		sum.auth_refused_total += c->auth_refused_total;
+		for (unsigned class = 0; class < 6; class ++)
+			sum.replies_by_class[class] += c->replies_by_class[class];
 		for (unsigned code = 0; code < QUERY_CODE_COUNT; code++)
-			out->failures_by_code[code] += c->failures_by_code[code];
+			sum.failures_by_code[code] += c->failures_by_code[code];
 	}
+	return sum;
 }

@@ -124,7 +124,7 @@ struct http_counters {
 	_Atomic uint64_t auth_refused_total;        /* of these: answered with 429, for too many were waiting */
 	_Atomic uint64_t failures_by_code[QUERY_CODE_COUNT];
 };
-void http_server_get_counters(struct http_server *s, struct http_counters *out);
+struct http_counters http_server_get_counters(struct http_server *s);
 /* The CPU time of all workers together. One that has ended no longer counts. Any thread. */
 uint64_t http_server_cpu_us(const struct http_server *s);
 

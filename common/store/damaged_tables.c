@@ -46,7 +46,7 @@ enum db_err damaged_tables_explain(struct store *s, const atomic_bool *cancelled
 	if (store_open_reader(s, &db, em) == DB_OK)
 		put_names(&names, s, db, cancelled);
 	sqlite3_close(db);
-	store_get_damage(s, &damage);
+	damage = store_get_damage(s);
 	errmsg_set(em, DB_CORRUPT, "%s%.*s; if no other node has a copy, save the other tables with /dump?tables=",
 		   damage.text[0] != '\0' ? damage.text : "a page is damaged", (int)names.len,
 		   names.len > 0 ? (const char *)names.data : "");

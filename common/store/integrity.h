@@ -29,7 +29,7 @@ struct store_damage {
 	uint32_t pages;             /* marked as damaged, and not repaired yet */
 	char text[ERRMSG_TEXT_MAX]; /* names a file, and a page if it is known; "": there is no damage */
 };
-void store_get_damage(struct store *s, struct store_damage *out); /* never waits */
+struct store_damage store_get_damage(struct store *s); /* never waits */
 
 /* False while the visible snapshot may have a damaged page that no check would find. */
 bool store_is_verifiable(struct store *s);

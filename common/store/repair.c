@@ -70,22 +70,23 @@ uint32_t store_next_damaged(struct store *s, uint32_t after)
 	return 0;
 }
 
-void store_get_damage(struct store *s, struct store_damage *out)
+struct store_damage store_get_damage(struct store *s)
 {
 	uint32_t pgno = store_next_damaged(s, atomic_load(&s->last_damaged_pgno) - 1);
+	struct store_damage damage = {.sums = atomic_load(&s->sums_state), .pages = atomic_load(&s->damaged_pages)};
 	char name[PAGE_NAME_MAX];
 
-	*out = (struct store_damage){.sums = atomic_load(&s->sums_state), .pages = atomic_load(&s->damaged_pages)};
 	if (pgno == 0 && (pgno = store_next_damaged(s, 0)) != 0)
 		atomic_store(&s->last_damaged_pgno, pgno);
-	if (out->sums == STORE_SUMS_WRONG) {
-		snprintf(out->text, sizeof(out->text),
+	if (damage.sums == STORE_SUMS_WRONG) {
+		snprintf(damage.text, sizeof(damage.text),
 			 "%s/main.db is damaged, and without valid checksums in main.sums the page is not known",
 			 s->dir);
 	} else if (pgno != 0) {
 		name_page(s, pgno, atomic_load(SUMS_AT(&s->sums, damage, pgno)), name);
-		snprintf(out->text, sizeof(out->text), "%s is damaged (damaged pages: %u)", name, out->pages);
+		snprintf(damage.text, sizeof(damage.text), "%s is damaged (damaged pages: %u)", name, damage.pages);
 	}
+	return damage;
 }
 
 /* ---- checks */

@@ -86,12 +86,11 @@ static bool send_pages(struct body *b)
 {
 	const struct snapshot_header *header = snapshot_source_header(b->source);
 	struct buf piece = {0};
-	struct store_damage damage;
+	const bool has_damage = store_get_damage(b->env->own.store).pages > 0;
 	uint64_t checksum = 0;
 
 	/* Known damage must fail before the first byte, because a later error cannot reach the client. */
-	store_get_damage(b->env->own.store, &damage);
-	for (uint32_t pgno = 1; damage.pages > 0 && pgno <= header->db_size_pages; pgno++)
+	for (uint32_t pgno = 1; has_damage && pgno <= header->db_size_pages; pgno++)
 		if (snapshot_source_page(b->source, pgno) == NULL)
 			return fail_as_damaged(b);
 	for (uint32_t pgno = 1; pgno <= header->db_size_pages; pgno++) {

@@ -53,10 +53,9 @@ static void put_workers(struct metrics_text *m, const struct node_env *env)
 
 static void put_http(struct metrics_text *m, struct http_server *server)
 {
-	struct http_counters http;
+	const struct http_counters http = http_server_get_counters(server);
 	char label[24];
 
-	http_server_get_counters(server, &http);
 	metrics_one(m, "http_connections", "gauge", "Open client connections.", http.connections_open);
 	metrics_one(m, "http_connections_total", "counter", "Client connections accepted.", http.connections_total);
 	metrics_one(m, "http_connections_evicted_total", "counter",
@@ -223,9 +222,8 @@ static void put_addresses(struct metrics_text *m, struct remote_pool *pool)
 /* Requests to other nodes: forwarded ones, and for their tables. */
 static void put_remote(struct metrics_text *m, const struct node_env *env)
 {
-	struct remote_pool_counters pool;
+	const struct remote_pool_counters pool = remote_pool_get_counters(env->pool);
 
-	remote_pool_get_counters(env->pool, &pool);
 	metrics_one(m, "remote_requests_total", "counter", "HTTP requests to other nodes.", pool.requests_total);
 	metrics_one(m, "remote_failures_total", "counter", "Requests to other nodes that failed.", pool.failures_total);
 	metrics_one(m, "remote_connections", "gauge", "Open connections to other nodes.", pool.connections_open);

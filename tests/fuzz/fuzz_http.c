@@ -187,7 +187,7 @@ static uint64_t connections_open(void)
 {
 	struct http_counters counters;
 
-	http_server_get_counters(server, &counters);
+	counters = http_server_get_counters(server);
 	return counters.connections_open;
 }
 

@@ -767,7 +767,7 @@ static void hear_ack(struct sending *s, struct fuzz_in *in)
 		FUZZ_CHECK(received.body.ack.stream_id == s->stream_id);
 		FUZZ_CHECK(received.body.ack.durable_lsn <= s->log.last_lsn);
 	}
-	walsender_get_status(s->walsender, &status);
+	status = walsender_get_status(s->walsender);
 	FUZZ_CHECK(status.acked_lsn <= s->log.last_lsn);
 }
 

@@ -148,7 +148,7 @@ static void move_snapshot(struct sender *s)
 {
 	struct walsender_status status;
 
-	walsender_get_status(s->walsender, &status);
+	status = walsender_get_status(s->walsender);
 	if (status.snapshot_moves && status.snapshot_done < status.snapshot_pages &&
 	    s->snapshot_moves < SNAPSHOT_MOVES_MAX && s->node->disk.visible_lsn > s->cursor_lsn)
 		walsender_move_snapshot(s->walsender);

@@ -26,7 +26,7 @@ static bool is_refused(const struct node *n, const struct node *master)
 		return false;
 	if (needs_majority && n->disk.visible_lsn > master->disk.visible_lsn && n->disk.last.term < master->master.term)
 		return true; /* it takes no snapshot that is older than what its readers see */
-	walsender_get_status(s->walsender, &status);
+	status = walsender_get_status(s->walsender);
 	return status.state == WALSENDER_REFUSED;
 }
 

@@ -332,7 +332,7 @@ static struct remote_pool_counters counters_of(const struct rig *rig)
 {
 	struct remote_pool_counters counters;
 
-	remote_pool_get_counters(rig->pool, &counters);
+	counters = remote_pool_get_counters(rig->pool);
 	return counters;
 }
 

@@ -508,7 +508,7 @@ static inline struct http_counters counters_of(struct site *site)
 {
 	struct http_counters counters;
 
-	http_server_get_counters(site->server, &counters);
+	counters = http_server_get_counters(site->server);
 	return counters;
 }
 

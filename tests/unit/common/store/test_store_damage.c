@@ -169,7 +169,7 @@ static uint32_t scrub(struct node *n)
 		UNIT_OK(err, &em);
 	while (store_repair_next(n->f.s, &pgno))
 		;
-	store_get_damage(n->f.s, &damage);
+	damage = store_get_damage(n->f.s);
 	return damage.pages;
 }
 
@@ -264,7 +264,7 @@ static void test_a_page_that_no_node_has_fails_only_its_requests(void)
 	CU_ASSERT_PTR_NULL(snapshot_source_page(source, pgno));
 	snapshot_source_close(source);
 	CU_ASSERT_EQUAL(scrub(&t.n[0]), 1);
-	store_get_damage(t.n[0].f.s, &damage);
+	damage = store_get_damage(t.n[0].f.s);
 	CU_ASSERT(strstr(damage.text, "main.db is damaged") != NULL);
 	t.n[2].away = false;
 	CU_ASSERT_EQUAL(scrub(&t.n[0]), 0);

@@ -705,13 +705,13 @@ static void test_a_connection_lost_inside_a_large_record_starts_it_again(void)
 	connect_line(f);
 	for (i = 0; i < 3; i++)
 		step(f); /* hello, start, first piece */
-	walsender_get_status(f->s.walsender, &status);
+	status = walsender_get_status(f->s.walsender);
 	UNIT_EQ(status.partial_lsn, 1);
 	UNIT_EQ(status.partial_bytes, wal_payload_size(700));
 	walsender_on_connected(f->s.walsender, false, f->now_ms);
 	connect_line(f);
 	run(f);
-	walsender_get_status(f->s.walsender, &status);
+	status = walsender_get_status(f->s.walsender);
 	UNIT_EQ(status.partial_bytes, 0);
 	check_equal(f);
 	fixture_free(f);
@@ -832,7 +832,7 @@ static enum walsender_state sender_state(const struct fixture *f)
 {
 	struct walsender_status status;
 
-	walsender_get_status(f->s.walsender, &status);
+	status = walsender_get_status(f->s.walsender);
 	return status.state;
 }
 
@@ -1331,7 +1331,7 @@ static void test_a_record_that_does_not_fit_is_refused_and_costs_no_data(void)
 	step(f);
 	CU_ASSERT_EQUAL(state_of(&f->r), WALRECEIVER_WAITING);
 	CU_ASSERT_EQUAL(f->r.visible_lsn, 1);
-	walsender_get_status(f->s.walsender, &status);
+	status = walsender_get_status(f->s.walsender);
 	CU_ASSERT_EQUAL(status.acked_lsn, 1);
 	f->r.apply_fails = DB_OK;
 	f->now_ms += 1000;
@@ -1814,7 +1814,7 @@ static bool has_readers(const struct fixture *f)
 {
 	struct walsender_status status;
 
-	walsender_get_status(f->s.walsender, &status);
+	status = walsender_get_status(f->s.walsender);
 	return status.has_readers;
 }
 
