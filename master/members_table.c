@@ -19,10 +19,7 @@ void members_table_put_sql(struct buf *out, const struct members *members, const
 {
 	bool hosts = members_name_hosts(members), awaited = members->awaited > 0;
 	const char *separator = "";
-	char cluster[33];
-	unsigned n;
 
-	hex_format(cluster, cluster_id, 16);
 	if (hosts || awaited) /* the table may lack their columns */
 		buf_puts(out, "DROP TABLE IF EXISTS " TABLE "; ");
 	buf_printf(out,
@@ -32,14 +29,14 @@ void members_table_put_sql(struct buf *out, const struct members *members, const
 		   "(" COLUMNS ", cluster%s) VALUES ",
 		   hosts ? ", host TEXT, endpoint_port INTEGER" : "", awaited ? ", awaited INTEGER" : "",
 		   hosts ? HOST_COLUMNS : "");
-	for (n = 0; n < MEMBERS_MAX; n++) {
+	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &members->entries[n];
 
 		if (e->state == MEMBERS_NONE)
 			continue;
 		buf_printf(out, "%s(%u, '%s', %u, %u, %u, %" PRIu64 ", '%s'", separator, members_number(members, n),
 			   members_state_name(e->state), e->http_port, e->replication_port, e->ack_port,
-			   members->version, cluster);
+			   members->version, hex_id(cluster_id).text);
 		if (hosts)
 			buf_printf(out, ", '%s', %u", e->host, e->endpoint_port);
 		buf_puts(out, ")");
@@ -114,12 +111,10 @@ static enum db_err take_rows(struct members *out, sqlite3 *db, const char *clust
 
 static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_t cluster_id[16], struct errmsg *em)
 {
-	char cluster[33];
 	enum db_err err = DB_OK;
 
-	hex_format(cluster, cluster_id, 16);
 	if (has_column(db, "cluster"))
-		err = take_rows(out, db, cluster, em);
+		err = take_rows(out, db, hex_id(cluster_id).text, em);
 	else if ((sqlite3_errcode(db) & 0xFF) == SQLITE_IOERR) /* otherwise the members never changed */
 		err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
 	sqlite3_close(db);

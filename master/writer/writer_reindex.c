@@ -17,10 +17,7 @@
 
 static void name_master(char name[INDEX_MASTER_MAX], const struct store_status *status, uint64_t term)
 {
-	char cluster[2 * sizeof(status->cluster_id) + 1];
-
-	hex_format(cluster, status->cluster_id, sizeof(status->cluster_id));
-	snprintf(name, INDEX_MASTER_MAX, "%s/%" PRIu64, cluster, term);
+	snprintf(name, INDEX_MASTER_MAX, "%s/%" PRIu64, hex_id(status->cluster_id).text, term);
 }
 
 void writer_take_over(struct writer *w)

@@ -54,9 +54,8 @@ void describe_put_own_addresses(struct buf *out, struct frontend *f, const char 
 	const char *host = config->name[0] != '\0' ? config->name : config->bind;
 	char address[CONFIG_ADDRESS_MAX], source[INET6_ADDRSTRLEN];
 	const struct members members = f->options.role.get_members(f->options.role.roles);
-	uint32_t firsts;
+	const uint32_t firsts = members_name_hosts(&members) ? members_first_on_hosts(&members, UINT32_MAX) : 0;
 
-	firsts = members_name_hosts(&members) ? members_first_on_hosts(&members, UINT32_MAX) : 0;
 	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++) {
 		if ((firsts >> seat & 1) == 0)
 			continue;
@@ -76,7 +75,6 @@ void describe_put_own_addresses(struct buf *out, struct frontend *f, const char 
 static enum query_code describe(struct front_worker *w, unsigned sender, struct json **out, struct query_error *error)
 {
 	static const char count[] = "SELECT count(*) FROM _grizzly_transactions WHERE prepared";
-	char id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
 	const char *state = fence_state(w->frontend);
 	const struct catalog *c;
 	int64_t prepared = 0;
@@ -84,9 +82,8 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	if (group_catalog(w->conn, &c, error) != QUERY_OK ||
 	    (c != NULL && conn_ask(w->conn, count, NULL, &prepared, error) != QUERY_OK))
 		return error->code;
-	hex_format(id, w->frontend->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	*out = json_new_object();
-	json_add_string(*out, "cluster_id", id);
+	json_add_string(*out, "cluster_id", hex_id(w->frontend->options.config->cluster_id).text);
 	json_add_int(*out, "prepared", prepared);
 	if (state != NULL)
 		json_add_string(*out, "state", state);
