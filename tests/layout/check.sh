@@ -43,7 +43,7 @@ engine/hrana                   common/sql common/api engine/query
 engine/claims/rules            common/api
 engine/claims                  common/api engine/claims/rules
 engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
-engine/claims/finder           engine/claims/rules engine/claims
+engine/claims/finder           engine/claims/rules engine/claims engine/query/index_check
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/locks                   common/partition common/store engine/query/functions
 engine/rights                  common/auth common/sql common/api engine/probe engine/query engine/query/functions

@@ -3,23 +3,11 @@
 
 #include "common/sql/literal.h"
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/index_check/definition.h"
 
 #define INFO_DEFAULT 4 /* a column of PRAGMA table_xinfo */
 
 /* ---- computed columns */
-
-/* Drops ASC or DESC. */
-static struct sql_lexer expression_of(struct sql_lexer item)
-{
-	struct sql_lexer l = item;
-	struct sql_token token, last = {0};
-
-	while (sql_token_next_outer(&l, &token))
-		last = token;
-	if (last.start != item.p && sql_token_is_any(&last, "ASC DESC"))
-		item.end = last.start;
-	return item;
-}
 
 static int add_computed(struct claim_table *t, struct table_index *x, enum collation collation)
 {
@@ -38,7 +26,7 @@ static void put_part(struct buf *out, const struct claim_table *t, int cid, stru
 	if (cid >= 0)
 		sql_put_name(out, "", t->sql.all[cid].name);
 	else
-		sql_put_span(out, "", expression_of(item));
+		sql_put_span(out, "", item);
 }
 
 /* The expression may fail for rows outside the index. */
@@ -83,10 +71,8 @@ int claim_table_describe_key(struct claim_table *t, struct table_index *x, const
 	if (!x->is_plain && !has_room(t, index, !clause_is_empty(where)))
 		return SQLITE_OK;
 	for (const struct sql_index_column *c = index->columns; c < index->columns + index->count; c++) {
-		struct sql_lexer item = {0};
+		const struct sql_lexer item = clause_is_empty(items) ? items : definition_take_key(&items);
 
-		if (!clause_is_empty(items))
-			sql_take_item(&items, &item);
 		if (index_column_is_plain(t, c))
 			x->key |= COLUMN_BIT(c->cid);
 		else

@@ -1,6 +1,8 @@
 /* definition.c - see definition.h. */
 #include "engine/query/index_check/definition.h"
 
+#include "common/sql/result_names.h"
+
 struct sql_lexer definition_keys(const char *sql)
 {
 	struct sql_lexer l = {sql, sql + strlen(sql)};
@@ -14,15 +16,12 @@ struct sql_lexer definition_keys(const char *sql)
 struct sql_lexer definition_take_key(struct sql_lexer *keys)
 {
 	struct sql_lexer key = {keys->p, keys->p};
-	struct sql_token t;
-	bool follows_operand = false; /* ASC and DESC may also be the names of columns */
+	struct sql_lexer without_last = key;
 
-	while (sql_token_next_outer(keys, &t) && !sql_token_is_operator(&t, ", )")) {
-		if (!follows_operand || !sql_token_is_any(&t, "ASC DESC"))
-			key.end = keys->p;
-		follows_operand = t.kind != SQL_TOKEN_MARK || sql_token_is_mark(&t, '(');
-	}
-	return key;
+	for (struct sql_token t; sql_token_next_outer(keys, &t) && !sql_token_is_operator(&t, ", )"); key.end = keys->p)
+		without_last = key;
+	/* ASC and DESC may also be the names of columns. As a sort order they stand where an alias would. */
+	return sql_column_has_alias(key) ? without_last : key;
 }
 
 /* Each constraint is replaced by one without an effect, so its name and its ON CONFLICT clause can stay. */

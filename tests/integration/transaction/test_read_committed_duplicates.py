@@ -22,6 +22,7 @@ KEYS = [
     ("u, at TEXT", "(u, substr(at, 1, 10) DESC)", "u, at", "1, '2027-01-03 9'", "1.0, '2027-01-03 10'", "1, '2027'"),
     ("k", "(k ->> 'id') WHERE json_valid(k)", "k", """'{"id":1}'""", """'{"a":2,"id":1}'""", "'{'"),
     ("k, n", "(k, coalesce(n, 0))", "k", "1", "1", "2"),
+    ("k, desc", "(k + desc)", "k, desc", "1, 2", "2, 1", "1, 3"),
     ("k, n DEFAULT seven", "(k, n)", "k", "1", "1", "2"),
     ("k, day DEFAULT (date('now', 'start of year'))", "(k, day)", "k", "1", "1", "2"),
     ("k, token UNIQUE DEFAULT (uuidv4())", "(abs(k))", "k", "1", "-1", "2"),

@@ -273,6 +273,24 @@ UNIT_TEST(a_check_that_has_not_finished_says_so)
 	fixture_close(&r.f);
 }
 
+UNIT_TEST(a_key_loses_only_its_sort_order)
+{
+	struct sql_lexer keys =
+	    definition_keys("i on t(desc, desc desc, a + desc, a is not desc, a like asc asc, "
+			    "(a) desc, a collate nocase desc, a not null desc, case a when 1 then desc end asc)");
+	struct buf out = {0};
+
+	while (keys.p < keys.end) {
+		const struct sql_lexer key = definition_take_key(&keys);
+
+		buf_printf(&out, "%.*s;", SPAN(key));
+	}
+	UNIT_STR_EQ(buf_text(&out),
+		    "desc; desc; a + desc; a is not desc; a like asc; (a); a collate nocase; a not null; "
+		    "case a when 1 then desc end;");
+	buf_fini(&out);
+}
+
 UNIT_TEST(a_table_loses_only_the_constraints_that_have_an_index)
 {
 	struct buf out = {0};
