@@ -23,8 +23,8 @@ struct tokens {
 
 static enum db_err load_first(struct tokens *t, struct errmsg *em)
 {
-	char *token = NULL;
-	enum db_err err = token_load(&token, t->token_path, em);
+	char token[TOKEN_SIZE];
+	enum db_err err = token_load(token, t->token_path, em);
 
 	t->changes_total++;
 	if (err != DB_OK)
@@ -34,7 +34,6 @@ static enum db_err load_first(struct tokens *t, struct errmsg *em)
 		log_warn("%s holds the well-known token of the examples: it is accepted from loopback addresses only",
 			 t->token_path);
 	explicit_bzero(token, strlen(token));
-	free(token);
 	return err;
 }
 

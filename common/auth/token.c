@@ -2,6 +2,7 @@
 #include "common/auth/token.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,7 +11,7 @@
 #include "common/file/textfile.h"
 
 #define TOKEN_LEN_MIN        16
-#define TOKEN_LEN_MAX        256
+#define TOKEN_LEN_MAX        (TOKEN_SIZE - 1)
 #define TOKEN_FILE_BYTES_MAX (2 * (TOKEN_LEN_MAX + 3)) /* in UTF-16, with a mark and a line end */
 
 static enum db_err check_token(const char *token, size_t len, const char *path, struct errmsg *em)
@@ -27,22 +28,18 @@ static enum db_err check_token(const char *token, size_t len, const char *path, 
 	return DB_OK;
 }
 
-enum db_err token_load(char **token, const char *path, struct errmsg *em)
+enum db_err token_load(char token[TOKEN_SIZE], const char *path, struct errmsg *em)
 {
 	struct buf content = {0};
 	enum db_err err = textfile_read_utf8(&content, AT_FDCWD, path, TOKEN_FILE_BYTES_MAX, em);
 	const char *text = (const char *)content.data;
 	size_t len = content.len;
 
-	*token = NULL;
 	while (err == DB_OK && len > 0 && strchr("\r\n", text[len - 1]) != NULL)
 		len--;
 	if (err == DB_OK)
 		err = check_token(text, len, path, em);
-	if (err == DB_OK) {
-		*token = strndup(text, len);
-		err = *token != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
-	}
+	snprintf(token, TOKEN_SIZE, "%.*s", (int)len, err == DB_OK ? text : "");
 	buf_fini(&content);
 	return err;
 }

@@ -17,9 +17,10 @@
 void token_random(char token[TOKEN_RANDOM_LEN + 1]);
 bool token_has_random_form(const char *token, size_t len);
 
-/* Reads a token file: one line, 16..256 printable characters without spaces; the environment is not looked at. The
- * caller frees *token. */
-enum db_err token_load(char **token, const char *path, struct errmsg *em);
+/* Reads a token file: one line, 16..256 printable characters without spaces; the environment is not looked at. After
+ * an error, token is "". */
+#define TOKEN_SIZE 257
+enum db_err token_load(char token[TOKEN_SIZE], const char *path, struct errmsg *em);
 /* Creates path (0600) with a random token, or with preset when that is not NULL. DB_OK when it exists already. */
 enum db_err token_create(const char *path, const char *preset, struct errmsg *em);
 

@@ -56,8 +56,8 @@ enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[1
  * revocation of other tokens. The nodes report it. DB_NOTFOUND. */
 static enum db_err take_first(struct token_set *set, struct errmsg *em)
 {
-	char *token = NULL;
-	enum db_err err = token_load(&token, FIRST_PATH, em);
+	char token[TOKEN_SIZE];
+	enum db_err err = token_load(token, FIRST_PATH, em);
 	struct stat st;
 
 	if (err != DB_OK)
@@ -68,7 +68,6 @@ static enum db_err take_first(struct token_set *set, struct errmsg *em)
 	else
 		err = errmsg_errno(em, errno, "cannot read \"" FIRST_PATH "\"");
 	explicit_bzero(token, strlen(token));
-	free(token);
 	return err;
 }
 

@@ -43,14 +43,10 @@ static enum db_err token_from(struct remote_access *a, struct token_cache *cache
 			      char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	char *loaded;
 
 	pthread_mutex_lock(&a->mutex);
-	if (file_stamp_update(&cache->stamp, path) || cache->token[0] == '\0') {
-		err = token_load(&loaded, path, em);
-		snprintf(cache->token, sizeof(cache->token), "%s", err == DB_OK ? loaded : "");
-		free(loaded);
-	}
+	if (file_stamp_update(&cache->stamp, path) || cache->token[0] == '\0')
+		err = token_load(cache->token, path, em);
 	if (err == DB_OK)
 		memcpy(token, cache->token, REMOTE_TOKEN_MAX);
 	pthread_mutex_unlock(&a->mutex);

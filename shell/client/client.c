@@ -48,7 +48,6 @@ void client_fini(struct client *c)
 {
 	http_blocking_fini(&c->connection.requests);
 	http_blocking_fini(&c->connection.probes);
-	free(c->target.token);
 }
 
 bool client_set_consistency(struct client *c, const char *name)

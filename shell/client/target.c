@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/config/local_cluster.h"
-#include "common/auth/token.h"
+#include "common/file/dirs.h"
 
 static const char *option_or_variable(const char *option, const char *variable)
 {
@@ -65,7 +65,6 @@ static enum shell_status use_data_dir(struct target *t, const char *dir)
 static enum shell_status find_token(struct target *t, const char *file, const char *dir)
 {
 	const char *token = option_or_variable(NULL, "GRIZZLY_TOKEN");
-	char path[PATH_MAX];
 	struct errmsg em = {0};
 
 	if (file == NULL && token != NULL) {
@@ -73,16 +72,15 @@ static enum shell_status find_token(struct target *t, const char *file, const ch
 			if (!isgraph((unsigned char)*p))
 				return shell_report(SHELL_USAGE,
 						    "GRIZZLY_TOKEN has a blank or a character that no token has");
-		t->token = strdup(token);
-		return t->token != NULL ? SHELL_OK : shell_report(SHELL_FAILED, "out of memory");
+		t->token = token;
+		return SHELL_OK;
 	}
 	if (file == NULL && dir == NULL)
 		return SHELL_OK; /* the server will ask for one */
-	if (file == NULL) {
-		snprintf(path, sizeof(path), "%s/token", dir);
-		file = path;
-	}
-	return token_load(&t->token, file, &em) == DB_OK ? SHELL_OK : shell_report(SHELL_USAGE, "%s", em.text);
+	if (token_load(t->file_token, file != NULL ? file : dirs_path("%s/token", dir).text, &em) != DB_OK)
+		return shell_report(SHELL_USAGE, "%s", em.text);
+	t->token = t->file_token;
+	return SHELL_OK;
 }
 
 static enum shell_status report_no_cluster(void)

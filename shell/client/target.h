@@ -6,6 +6,7 @@
 
 #include <limits.h>
 
+#include "common/auth/token.h"
 #include "proxy/options.h"
 #include "shell/base/status.h"
 
@@ -20,13 +21,14 @@ struct target_options {
 struct target {
 	struct host_urls urls;
 	const char *data_dir; /* borrowed; NULL unless the address is that of this directory's cluster */
-	char *token;
+	const char *token;    /* NULL: there is none */
+	char file_token[TOKEN_SIZE];
 	struct client_tls tls;       /* points into tls_paths, or at the options' strings */
 	char tls_paths[4][PATH_MAX]; /* the local cluster's files */
 	char member_name[CONFIG_NAME_MAX];
 };
 
-/* Opens no connection. Reports its errors. The caller frees t->token in any case. */
+/* Opens no connection. Reports its errors. */
 enum shell_status target_find(struct target *t, const struct target_options *options);
 
 #endif

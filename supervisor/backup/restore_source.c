@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/auth/token.h"
 #include "common/client/http_blocking.h"
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
@@ -328,7 +327,7 @@ enum db_err restore_source_download(struct restore_source *s, const char *url, c
 	    .tls = {.on = strncmp(url, "https:", 6) == 0, .ca_file = ca_file[0] != '\0' ? ca_file : NULL}};
 	enum db_err err;
 
-	if (token_load(&cluster.token, token_file, em) != DB_OK) {
+	if (token_load(cluster.token, token_file, em) != DB_OK) {
 		errmsg_context(em, "--from-token-file");
 		return DB_INVALID;
 	}

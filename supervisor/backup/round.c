@@ -60,7 +60,6 @@ static enum db_err look_for_master(struct round *r, struct errmsg *em)
 	struct online_source *master;
 	enum db_err err;
 
-	online_fini(&r->online);
 	r->online = (struct online){0};
 	err = online_find(&r->online, &r->config, NULL, em);
 	master = online_master(&r->online);

@@ -55,11 +55,11 @@ static void check_tokens(unsigned *errors, const struct cluster_config *c, bool 
 	struct errmsg em = {0};
 	char token[HOST_KEY_MAX];
 
-	if (in_data_dir && access(DATADIR_TOKEN, F_OK) == 0 && host_key_load(token, DATADIR_TOKEN, &em) != DB_OK)
+	if (in_data_dir && access(DATADIR_TOKEN, F_OK) == 0 && token_load(token, DATADIR_TOKEN, &em) != DB_OK)
 		error_of(errors, em.text);
 	/* A node that lacks the token of another one starts all the same. */
 	for (size_t i = 0; in_data_dir && i < c->remote.node_count; i++)
-		if (host_key_load(token, c->remote.nodes[i].token_file, &em) != DB_OK)
+		if (token_load(token, c->remote.nodes[i].token_file, &em) != DB_OK)
 			warn_of("remote.nodes \"%s\": %s", c->remote.nodes[i].address, em.text);
 }
 

@@ -56,7 +56,7 @@ static enum db_err call(const struct known *k, const char *host, const char *tex
 
 	if (to.endpoint_port == 0)
 		return errmsg_set(em, DB_NOTFOUND, "host %s has no node of this cluster", host);
-	err = host_key_load(key, DATADIR_HOSTS_KEY, em);
+	err = token_load(key, DATADIR_HOSTS_KEY, em);
 	if (err != DB_OK)
 		return err;
 	snprintf(to.host, sizeof(to.host), "%s", host);
@@ -270,7 +270,7 @@ static bool may_run(const struct known *k, const struct members_entry *e)
 	char key[HOST_KEY_MAX];
 	enum db_err err = DB_UNAVAILABLE;
 
-	if (members_host_is_name(e->host) && host_key_load(key, DATADIR_HOSTS_KEY, NULL) == DB_OK)
+	if (members_host_is_name(e->host) && token_load(key, DATADIR_HOSTS_KEY, NULL) == DB_OK)
 		err = host_link_call(NULL, &k->config, e, false, key, host_message_new("report"), CONNECT_TIMEOUT_MS,
 				     NULL);
 	return err == DB_OK || err == DB_TOO_OLD || (err != DB_EXISTS && try_port(e->host, e->http_port) == PORT_OPEN);
@@ -284,7 +284,7 @@ enum db_err other_hosts_check_original(struct errmsg *em)
 
 	/* The start itself reports what cannot be read. Without a name, a copy cannot bind the original's address. */
 	if (load(&k, NULL) != DB_OK || k.config.name[0] == '\0' || others_of(&k) == 0 ||
-	    host_key_load(key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
+	    token_load(key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
 		return DB_OK;
 	snprintf(own.host, sizeof(own.host), "%s", k.host);
 	own.endpoint_port = (uint16_t)k.config.http_port;

@@ -328,14 +328,13 @@ static bool print_json(const struct selftest *t, enum verdict verdict)
 static enum db_err run_load(struct selftest *t, struct errmsg *em)
 {
 	struct scratch_view seen;
-	char *token = NULL;
+	char token[TOKEN_SIZE];
 	enum db_err err = await_whole(t, false, &seen, em);
 
 	if (err == DB_OK)
-		err = token_load(&token, DATADIR_TOKEN, em);
+		err = token_load(token, DATADIR_TOKEN, em);
 	if (err == DB_OK)
 		err = load_start(&t->load, t->cluster.port, token, em);
-	free(token);
 	if (err == DB_OK)
 		err = torment(t, em);
 	if (err == DB_OK)

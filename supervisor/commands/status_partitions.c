@@ -63,10 +63,10 @@ void status_partitions_put(struct buf *b, struct json *json, bool as_json)
 	struct client_tls tls;
 	struct fetch f = {.address = find_node(json), .path = "/status", .tls = &tls, .timeout_ms = STATUS_MS};
 	struct errmsg em = {0};
-	char *token = NULL;
+	char token[TOKEN_SIZE];
 
 	if (f.address != NULL && config_load_for_command(&config, ".", NULL, &em) == DB_OK &&
-	    token_load(&token, DATADIR_TOKEN, &em) == DB_OK) {
+	    token_load(token, DATADIR_TOKEN, &em) == DB_OK) {
 		client_tls_own(&tls, &config);
 		f.token = token;
 		node = fetch_json(&f, &em);
@@ -83,5 +83,4 @@ void status_partitions_put(struct buf *b, struct json *json, bool as_json)
 			buf_printf(b, "move: %s\n", json_get_string(node, "move"));
 	}
 	json_free(node);
-	free(token);
 }

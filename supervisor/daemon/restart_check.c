@@ -30,7 +30,7 @@ enum db_err restart_check_node(const struct supervisor_env *env, unsigned node, 
 	err = config_load(&config, DATADIR_CONFIG, em);
 	if (err == DB_OK && config_has_tls(&config))
 		err = tls_check(&config, em);
-	return err == DB_OK ? host_key_load((char[HOST_KEY_MAX]){0}, DATADIR_TOKEN, em) : err;
+	return err == DB_OK ? token_load((char[HOST_KEY_MAX]){0}, DATADIR_TOKEN, em) : err;
 }
 
 /* ---- the supervisor */
@@ -58,7 +58,7 @@ static enum db_err check_place_among_hosts(const struct members *members, const 
 
 	if (err == DB_OK)
 		err = founding_check(&(struct coordinator_state){.members = *members}, config, host, em);
-	return err == DB_OK ? host_key_load((char[HOST_KEY_MAX]){0}, DATADIR_HOSTS_KEY, em) : err;
+	return err == DB_OK ? token_load((char[HOST_KEY_MAX]){0}, DATADIR_HOSTS_KEY, em) : err;
 }
 
 static bool has_running_node(const struct supervisor_env *env)

@@ -500,18 +500,16 @@ enum db_err datadir_check_running(const struct cluster_config *running, const st
 
 void datadir_put_ignored(struct buf *out, const struct datadir_options *o)
 {
-	char *token = NULL, *own = NULL;
+	char token[TOKEN_SIZE], own[TOKEN_SIZE];
 
-	if (o->token_file[0] != '\0' && token_load(&own, DATADIR_TOKEN, NULL) == DB_OK &&
-	    (token_load(&token, o->token_file, NULL) != DB_OK || strcmp(token, own) != 0))
+	if (o->token_file[0] != '\0' && token_load(own, DATADIR_TOKEN, NULL) == DB_OK &&
+	    (token_load(token, o->token_file, NULL) != DB_OK || strcmp(token, own) != 0))
 		buf_printf(out, IGNORED "the cluster has another token", "token-file");
 	if (o->joins && access(DATADIR_HOSTS_KEY, F_OK) != 0)
 		buf_printf(out, IGNORED "this host has a cluster of its own%s", "join, --peers or --standby",
 			   single_host_is_here() ? ". " SINGLE_HOST_ADVICE : "");
 	if (o->new_cluster && access(DATADIR_ORIGIN, F_OK) != 0)
 		buf_printf(out, IGNORED "it applies only to an empty data directory", "restore-from");
-	free(token);
-	free(own);
 }
 
 static enum db_err replace_secret(const char *path, const char *secret, struct errmsg *em)
@@ -529,18 +527,15 @@ enum db_err datadir_renew_hosts_key(const char *key, struct errmsg *em)
 enum db_err datadir_renew_token(const struct datadir_options *o, struct errmsg *em)
 {
 	const char *preset = getenv("GRIZZLY_TOKEN");
-	char *given = NULL;
-	enum db_err err;
+	char given[TOKEN_SIZE];
 
-	if (o->token_file[0] != '\0' && token_load(&given, o->token_file, em) != DB_OK) {
+	if (o->token_file[0] != '\0' && token_load(given, o->token_file, em) != DB_OK) {
 		errmsg_context(em, "--token-file");
 		return DB_INVALID;
 	}
-	if (given != NULL)
+	if (o->token_file[0] != '\0')
 		preset = given;
-	err = replace_secret(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
-	free(given);
-	return err;
+	return replace_secret(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
 }
 
 enum db_err datadir_token(const struct cluster_config *config, const struct datadir_options *o, struct errmsg *em)

@@ -35,12 +35,12 @@ enum db_err owner_identity_read(struct owner *out, const struct cluster_config *
 				const char *data_dir, struct errmsg *em)
 {
 	const char *variable = getenv("GRIZZLY_TOKEN");
-	char *token = NULL;
-	const enum db_err err = access(DATADIR_TOKEN, F_OK) == 0 ? token_load(&token, DATADIR_TOKEN, em) : DB_OK;
+	enum db_err err = DB_OK;
 
 	*out = (struct owner){.gives_token = token_file[0] != '\0' || (variable != NULL && variable[0] != '\0')};
-	if (token != NULL || variable != NULL)
-		snprintf(out->token, sizeof(out->token), "%s", token != NULL ? token : variable);
-	free(token);
+	if (access(DATADIR_TOKEN, F_OK) == 0)
+		err = token_load(out->token, DATADIR_TOKEN, em);
+	else if (variable != NULL)
+		snprintf(out->token, sizeof(out->token), "%s", variable);
 	return err == DB_OK ? read_place(out, config, data_dir, em) : err;
 }

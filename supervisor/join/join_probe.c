@@ -119,7 +119,7 @@ static bool has_own_cluster(const struct member *m, const struct members_entry *
 	for (i = 0; i < HOST_OUTSIDER_KEYS; i++)
 		if (host_link_outsider_key(key, m->config, i) && probe(&denied, m, to, key) != DB_INVALID)
 			return denied;
-	if (m->options->token_file[0] != '\0' && host_key_load(key, m->options->token_file, NULL) == DB_OK)
+	if (m->options->token_file[0] != '\0' && token_load(key, m->options->token_file, NULL) == DB_OK)
 		given = key;
 	return given != NULL && given[0] != '\0' && probe(&denied, m, to, given) == DB_OK;
 }
@@ -142,7 +142,7 @@ static enum db_err check_all_wait(const struct member *m, struct errmsg *em)
 {
 	char token[HOST_KEY_MAX];
 
-	if (members_name_hosts(&m->stored.members) || host_key_load(token, DATADIR_TOKEN, NULL) != DB_OK)
+	if (members_name_hosts(&m->stored.members) || token_load(token, DATADIR_TOKEN, NULL) != DB_OK)
 		return DB_OK; /* the supervisor deals with a lost key or token */
 	for (const struct members_entry *e = m->named.at; e < m->named.at + m->named.count; e++)
 		if (try_key(e, m->config, token) == DB_INVALID)
@@ -167,7 +167,7 @@ enum db_err join_probe_cluster(const char *endpoints, const struct cluster_confi
 		err = read_hosts(&m.named, endpoints, config, em);
 	if (err != DB_OK)
 		return err;
-	if (host_key_load(m.key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
+	if (token_load(m.key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
 		return check_all_wait(&m, em);
 	for (e = m.named.at; e < m.named.at + m.named.count; e++) {
 		err = try_key(e, config, m.key);
@@ -217,7 +217,7 @@ enum db_err join_probe_bootstrap(bool *is_new, const char *endpoints, const stru
 	uint64_t give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
 	char token[HOST_KEY_MAX];
 	struct named_hosts h;
-	enum db_err err = host_key_load(token, DATADIR_TOKEN, em);
+	enum db_err err = token_load(token, DATADIR_TOKEN, em);
 
 	while (err == DB_OK && (err = read_hosts(&h, endpoints, config, em)) == DB_OK) {
 		if (ask_all(is_new, &h, config, token, em) == DB_OK)

@@ -253,7 +253,7 @@ enum db_err standby_create(struct standby **out, const struct standby_options *o
 		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
 	err = check_place(s, o->peers != NULL, em);
 	if (err == DB_OK)
-		err = host_key_load(s->token, DATADIR_TOKEN, em);
+		err = token_load(s->token, DATADIR_TOKEN, em);
 	if (err == DB_OK)
 		err = config_save_overrides(s->config, em);
 	if (err == DB_OK)

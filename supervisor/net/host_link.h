@@ -18,9 +18,6 @@
 #include "supervisor/net/finder.h"
 #include "supervisor/net/host_message.h"
 
-/* Reads a key from a file of the form of D/token. */
-enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em);
-
 /* The secrets that a host without hosts.key may share with its cluster: the token, and with TLS the cluster id, as a
  * member's certificate vouches for it. False: there is no i-th one. */
 #define HOST_OUTSIDER_KEYS 2u

@@ -8,12 +8,13 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_HOST_MESSAGE_H
 #define GRIZZLY_SUPERVISOR_NET_HOST_MESSAGE_H
 
+#include "common/auth/token.h"
 #include "common/base/buf.h"
 #include "common/config/members.h"
 #include "common/json/json.h"
 
 #define HOST_SIGNATURE_LEN 64u
-#define HOST_KEY_MAX       257u /* the longest token, and a NUL */
+#define HOST_KEY_MAX       TOKEN_SIZE /* token_load() reads a key */
 
 /* Appends the message. request: NULL, or for an answer the request, of which HOST_SIGNATURE_LEN bytes are read. */
 void host_message_put(struct buf *out, const char *key, const char *request, const struct json *body);

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/auth/token.h"
 #include "common/base/hex.h"
 #include "common/config/bind.h"
 #include "common/wire/link.h"
@@ -13,21 +12,10 @@
 
 #define BEHIND_TUNNEL "run/supervisor.hosts"
 
-enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em)
-{
-	char *text = NULL;
-	enum db_err err = token_load(&text, path, em);
-
-	if (err == DB_OK)
-		snprintf(key, HOST_KEY_MAX, "%s", text);
-	free(text);
-	return err;
-}
-
 bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i)
 {
 	if (i == 0)
-		return host_key_load(key, DATADIR_TOKEN, NULL) == DB_OK;
+		return token_load(key, DATADIR_TOKEN, NULL) == DB_OK;
 	hex_format(key, config->cluster_id, sizeof(config->cluster_id));
 	return config_has_tls(config) && config->tls.ca_file[0] != '\0';
 }

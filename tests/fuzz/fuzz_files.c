@@ -108,20 +108,19 @@ static void fuzz_sink_reply(const struct fuzz_in *in)
 
 static void fuzz_token(struct fuzz_in *in)
 {
-	char path[FUZZ_PATH_MAX], *token = NULL;
+	char path[FUZZ_PATH_MAX], token[TOKEN_SIZE];
 	struct errmsg em = {0};
 	size_t i;
 
 	fuzz_path(path, "token");
 	fuzz_write_file(path, in->p, in->left);
-	if (token_load(&token, path, &em) == DB_OK) {
+	if (token_load(token, path, &em) == DB_OK) {
 		FUZZ_CHECK(strlen(token) >= 16 && strlen(token) <= 256);
 		for (i = 0; token[i] != '\0'; i++)
 			FUZZ_CHECK(token[i] > ' ' && token[i] < 0x7f);
 	} else {
 		FUZZ_CHECK(em.text[0] != '\0');
 	}
-	free(token);
 }
 
 /* The input as the lines of a tokens file, and as the body of POST /tokens/group. A merged set can be sent again. */

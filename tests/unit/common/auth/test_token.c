@@ -15,40 +15,36 @@ static void a_token_is_created_once_and_kept_private(void)
 {
 	char path[UNIT_PATH_MAX + 32], other[UNIT_PATH_MAX + 32];
 	struct errmsg em = {0};
-	char *first, *again, *different;
+	char first[TOKEN_SIZE], again[TOKEN_SIZE], different[TOKEN_SIZE];
 	struct stat st;
 
 	unit_path(path, "token");
 	unit_path(other, "token");
 	UNIT_OK(token_create(path, NULL, &em), &em);
 	CU_ASSERT_TRUE(stat(path, &st) == 0 && (st.st_mode & 0777) == 0600);
-	UNIT_OK(token_load(&first, path, &em), &em);
+	UNIT_OK(token_load(first, path, &em), &em);
 	CU_ASSERT_TRUE(strlen(first) <= 48 && token_has_random_form(first, strlen(first)));
 	UNIT_OK(token_create(path, "another-token-altogether", &em), &em); /* there is one: it stays */
-	UNIT_OK(token_load(&again, path, &em), &em);
+	UNIT_OK(token_load(again, path, &em), &em);
 	CU_ASSERT_STRING_EQUAL(first, again);
 	UNIT_OK(token_create(other, NULL, &em), &em);
-	UNIT_OK(token_load(&different, other, &em), &em);
+	UNIT_OK(token_load(different, other, &em), &em);
 	CU_ASSERT_STRING_NOT_EQUAL(first, different);
-	free(first);
-	free(again);
-	free(different);
 }
 
 static void a_preset_token_is_checked_and_written(void)
 {
 	char path[UNIT_PATH_MAX + 32];
 	struct errmsg em = {0};
-	char *token;
+	char token[TOKEN_SIZE];
 
 	unit_path(path, "token");
 	CU_ASSERT_EQUAL(token_create(path, "short", &em), DB_INVALID);
 	CU_ASSERT_EQUAL(token_create(path, "has a space in the middle", &em), DB_INVALID);
 	CU_ASSERT_NOT_EQUAL(access(path, F_OK), 0);
 	UNIT_OK(token_create(path, "sixteen-letters!", &em), &em);
-	UNIT_OK(token_load(&token, path, &em), &em);
+	UNIT_OK(token_load(token, path, &em), &em);
 	CU_ASSERT_STRING_EQUAL(token, "sixteen-letters!");
-	free(token);
 }
 
 static void token_files_are_one_good_line(void)
@@ -78,30 +74,27 @@ static void token_files_are_one_good_line(void)
 	char path[UNIT_PATH_MAX + 32];
 	struct errmsg em = {0};
 	char longest[510];
-	char *token;
+	char token[TOKEN_SIZE];
 	size_t i;
 
 	unit_path(path, "token");
-	CU_ASSERT_EQUAL(token_load(&token, path, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(token_load(token, path, &em), DB_NOTFOUND);
 	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		unit_write_file(path, cases[i].bytes, cases[i].len);
-		CU_ASSERT_EQUAL(token_load(&token, path, &em), cases[i].err);
-		if (cases[i].err == DB_OK) {
-			CU_ASSERT_STRING_EQUAL(token, "0123456789abcdef");
-			free(token);
-		}
+		CU_ASSERT_EQUAL(token_load(token, path, &em), cases[i].err);
+		CU_ASSERT_STRING_EQUAL(token, cases[i].err == DB_OK ? "0123456789abcdef" : "");
 	}
 	memset(longest, 't', sizeof(longest));
 	unit_write_file(path, longest, 256);
-	UNIT_OK(token_load(&token, path, &em), &em);
-	free(token);
+	UNIT_OK(token_load(token, path, &em), &em);
+	CU_ASSERT_EQUAL(strlen(token), 256);
 	unit_write_file(path, longest, 257);
-	CU_ASSERT_EQUAL(token_load(&token, path, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(token_load(token, path, &em), DB_INVALID);
 	CU_ASSERT_PTR_NULL(strstr(em.text, "ttt")); /* a token never shows in a message */
 	longest[0] = (char)0xff;                    /* in UTF-16 they fit, in UTF-8 no more */
 	longest[1] = (char)0xfe;
 	unit_write_file(path, longest, sizeof(longest));
-	CU_ASSERT_EQUAL(token_load(&token, path, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(token_load(token, path, &em), DB_INVALID);
 }
 
 int main(void)

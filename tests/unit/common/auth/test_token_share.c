@@ -182,14 +182,13 @@ static void join(void)
 static void expect_files(const char *first, const char *only_name)
 {
 	struct token_file file;
-	char *token = NULL;
+	char token[TOKEN_SIZE];
 
-	UNIT_OK(token_load(&token, "token", &em), &em);
+	UNIT_OK(token_load(token, "token", &em), &em);
 	CU_ASSERT_STRING_EQUAL(token, first);
 	UNIT_OK(token_file_load(&file, "tokens", key.cluster_id, &em), &em);
 	CU_ASSERT(file.count == 1 && token_file_find(&file, only_name) != NULL);
 	token_file_fini(&file);
-	free(token);
 }
 
 static void lost_files_are_restored_and_revoke_nothing(void)
