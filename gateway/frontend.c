@@ -9,7 +9,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/store/integrity.h"
 #include "federation/federation.h"
 #include "federation/remote/releases.h"
 #include "gateway/admin.h"
@@ -253,7 +252,6 @@ static enum db_err open_conn(struct front_worker *w, struct errmsg *em)
 
 	if (err != DB_OK)
 		return err;
-	store_check_once_a_round(db, http_worker_round(w->worker));
 	return query_conn_create(&w->conn, db, &conn_options, em);
 }
 

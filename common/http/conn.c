@@ -276,10 +276,8 @@ void http_conn_run_ready(evutil_socket_t fd, short what, void *worker)
 		w->parsing = c;
 		http_conn_hold(c, false);
 		bufferevent_trigger(c->bev, EV_READ, 0);
-		if (http_turn_ms(&w->turn) >= LONG_TURN_MS && http_turn_is_costly(&w->turn)) {
+		if (http_turn_ms(&w->turn) >= LONG_TURN_MS && http_turn_is_costly(&w->turn))
 			http_conn_flush_all(fd, what, w);
-			w->round++; /* Under TLS, writing can read a new request. */
-		}
 	}
 }
 

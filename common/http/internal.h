@@ -168,8 +168,7 @@ struct http_worker {
 	TAILQ_HEAD(, http_conn) flush;    /* replies written at the end of this turn */
 	TAILQ_HEAD(, http_conn) spare;    /* spare.c; the oldest first */
 	unsigned spare_count;
-	struct http_conn *parsing;        /* whose request evhttp is parsing right now */
-	uint64_t round;                   /* see http_worker_round() */
+	struct http_conn *parsing; /* whose request evhttp is parsing right now */
 	struct http_turn turn, last_turn;
 	unsigned extra_accepts;           /* accept.c */
 	struct http_conn *flushing;       /* whose response evhttp is ending right now */

@@ -131,8 +131,6 @@ uint64_t http_server_cpu_us(const struct http_server *s);
 /* Workers. */
 void *http_worker_data(const struct http_worker *w);
 struct event_base *http_worker_base(const struct http_worker *w);
-/* A counter that goes up whenever the worker begins to handle the requests that it has read. For its own thread. */
-const uint64_t *http_worker_round(const struct http_worker *w);
 /* One posted call. Embed it in what you post: no allocation, it must live until run() is called. */
 struct http_task {
 	struct http_task *next; /* private */

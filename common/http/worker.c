@@ -280,14 +280,8 @@ struct event_base *http_worker_base(const struct http_worker *w)
 	return w->base;
 }
 
-const uint64_t *http_worker_round(const struct http_worker *w)
-{
-	return &w->round;
-}
-
 void http_worker_begin_turn(struct http_worker *w)
 {
-	w->round++;
 	w->last_turn = w->turn;
 	w->turn = (struct http_turn){0};
 	w->extra_accepts = 0;

@@ -39,9 +39,6 @@ bool store_needs_scrub(struct store *s);
 void store_forget_checks(struct store *s);
 /* The reader db verifies every page at every use: for rows that go into a record. */
 void store_check_always(sqlite3 *db);
-/* *round changes between the arrival of a query for the reader db and its execution. So a check of the same round is as
- * good as a new one, and the queries of a round share the checks of root pages. round is borrowed. */
-void store_check_once_a_round(sqlite3 *db, const uint64_t *round);
 
 /* One step towards proved checksums in main.sums. Wrong ones are compared with those of other nodes. Returns the state
  * afterwards. */

@@ -148,11 +148,6 @@ void store_check_always(sqlite3 *db)
 	db_file_of(db)->checks_always = true;
 }
 
-void store_check_once_a_round(sqlite3 *db, const uint64_t *round)
-{
-	db_file_of(db)->round = round;
-}
-
 bool store_read_page(struct store *s, uint32_t pgno, const struct version *v, uint8_t *out)
 {
 	bool delivered = v != NULL ? checksum_copy(out, v->data) : base_file_read(&s->base, pgno, true, out) == DB_OK;

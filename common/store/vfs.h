@@ -38,8 +38,6 @@ struct db_tracking {
 };
 
 /* One connection's main database file; SQLite allocates it. */
-#define FETCHES_CHECKED 16u /* so many pages of a transaction are verified however recent their last check is */
-
 struct db_file {
 	sqlite3_file base; /* first, as SQLite demands */
 	struct store *store;
@@ -61,10 +59,7 @@ struct db_file {
 	struct read_set *read_set; /* see read_set_record(); NULL: nothing is recorded */
 	uint32_t fetched_pgno; /* the last one */
 	bool checks_always;    /* see store_check_always() */
-	const uint64_t *round; /* see store_check_once_a_round(); NULL: each transaction is a round */
-	uint64_t fetched_round;
-	uint32_t fetched[FETCHES_CHECKED]; /* the pages that transactions of that round fetched first, second, ... */
-	uint32_t fetches;      /* how many of them this transaction has fetched */
+	uint32_t fetches;      /* pages that this transaction has fetched, up to a bound */
 	uint32_t doubts;       /* store.doubts when its page cache was last dropped */
 	uint32_t damaged_pgno; /* for which a read has last failed; SQLITE_FCNTL_LAST_ERRNO tells it */
 	uint64_t staging_epoch; /* of a writer or helper: store.staging.epoch when its page cache was last dropped */

@@ -36,6 +36,7 @@
 
 /* A trial's cache is empty after each commit. It copies its first pages from the mapping, without a system call. */
 #define TRIAL_MAPPED_PAGES 256
+#define FETCHES_CHECKED    16 /* So many pages of a transaction are verified however recent their last check is. */
 #define UNCHECKED_SHARE    16 /* Unchanged pages may take one part in this many of transaction_bytes_max. */
 
 /* Whether what f commits becomes a record. */
@@ -119,12 +120,9 @@ static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 /* A page for a reader, in place. NULL: it is damaged. */
 static const uint8_t *fetch_checked(struct db_file *f, uint32_t pgno)
 {
-	bool now = f->checks_always;
+	const bool now = f->checks_always || f->fetches < FETCHES_CHECKED;
 
-	if (f->fetches < FETCHES_CHECKED) {
-		now = now || f->fetched[f->fetches] != pgno;
-		f->fetched[f->fetches++] = pgno;
-	}
+	f->fetches += f->fetches < FETCHES_CHECKED;
 	return store_checked_page(f->store, pgno, f->snapshot.lsn, now ? CHECK_NOW : CHECK_IF_DUE);
 }
 
@@ -140,8 +138,7 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 	if (page == NULL && len == WAL_PAGE_SIZE && (f->kind != DB_TRIAL || f->fetches++ >= TRIAL_MAPPED_PAGES))
 		return read_stored(f, pgno, out);
 	if (page == NULL) /* such a trial's page, or a part of the header, which every transaction begins with */
-		page = f->round != NULL ? fetch_checked(f, pgno)
-					: store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
+		page = store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
 	if (page == NULL) {
 		rc = read_stored(f, pgno, whole);
 		page = whole;
@@ -153,9 +150,6 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 
 static void pin(struct db_file *f)
 {
-	if (f->round == NULL || *f->round != f->fetched_round)
-		memset(f->fetched, 0, sizeof(f->fetched));
-	f->fetched_round = f->round != NULL ? *f->round : 0;
 	f->fetches = 0;
 	f->has_new_snapshot = true;
 	if (writes_tip(f))

@@ -203,16 +203,13 @@ static void test_readers_repair_different_pages_of_all_nodes(void)
 	}
 }
 
-static void test_a_check_holds_for_one_round_only(void)
+static void test_a_check_holds_for_one_query_only(void)
 {
-	uint64_t round = 1;
 	struct trio t;
 
 	trio_new(&t, true);
-	store_check_once_a_round(t.n[0].f.r, &round);
 	CU_ASSERT_EQUAL(owes(t.n[0].f.r, 700), 100);
 	flip(&t.n[0], "main.db", 700);
-	round++;
 	CU_ASSERT_EQUAL(owes(t.n[0].f.r, 700), 100);
 	CU_ASSERT_EQUAL(t.n[0].repairs, 1);
 	check_all_right(&t.n[0]);
@@ -533,7 +530,7 @@ int main(void)
 {
 	static const struct unit_test tests[] = {
 	    {"readers repair different pages of all nodes", test_readers_repair_different_pages_of_all_nodes},
-	    {"a check holds for one round only", test_a_check_holds_for_one_round_only},
+	    {"a check holds for one query only", test_a_check_holds_for_one_query_only},
 	    {"no record builds on a damaged page", test_no_record_builds_on_a_damaged_page},
 	    {"a page that no node has fails only its requests", test_a_page_that_no_node_has_fails_only_its_requests},
 	    {"a checkpoint waits for no other node", test_a_checkpoint_waits_for_no_other_node},
