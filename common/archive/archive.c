@@ -17,7 +17,6 @@
 #include "common/base/buf.h"
 #include "common/base/hex.h"
 #include "common/base/integer.h"
-#include "common/file/dirs.h"
 
 #define MAGIC      0x31417a47u /* "GzA1" read little-endian */
 #define LSN_DIGITS 20

@@ -16,7 +16,6 @@
 #include "common/file/lock.h"
 #include "common/file/textfile.h"
 #include "common/file/write_all.h"
-#include "common/json/json.h"
 #include "common/file/owner.h"
 #include "common/store/checksum.h"
 #include "common/file/dirs.h"

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "common/sql/literal.h"
-#include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_walk.h"
 #include "engine/query/functions/sql_functions.h"

@@ -15,7 +15,6 @@
 #include "gateway/frontend.h"
 #include "gateway/hrana/outcomes.h"
 
-struct front_worker;
 struct stream_txn;
 struct streams;
 

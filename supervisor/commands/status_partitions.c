@@ -7,7 +7,6 @@
 
 #include "common/auth/token.h"
 #include "common/config/config_overrides.h"
-#include "common/json/json.h"
 #include "common/store/meta.h"
 #include "supervisor/commands/fetch.h"
 #include "supervisor/datadir/datadir.h"

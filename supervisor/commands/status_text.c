@@ -7,7 +7,6 @@
 #include <sys/param.h>
 
 #include "common/config/config.h"
-#include "common/json/json.h"
 
 #define COLUMNS  13
 #define CELL_MAX CONFIG_ADDRESS_MAX

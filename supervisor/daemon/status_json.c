@@ -16,7 +16,6 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/config/seats.h"
-#include "common/json/json.h"
 #include "engine/query/crash_list.h"
 #include "engine/query/diagnostics/explain.h"
 #include "common/wire/link.h"

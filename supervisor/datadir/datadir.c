@@ -2,7 +2,6 @@
 #include "supervisor/datadir/datadir.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -1,8 +1,6 @@
 /* guard.c - see guard.h. Cannot fail. */
 #include "engine/query/functions/guard.h"
 
-#include <stddef.h>
-
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "engine/query/functions/table_function.h"

@@ -7,7 +7,6 @@
 #ifndef GRIZZLY_ENGINE_QUERY_PARTITION_RULES_GROUP_PRIV_H
 #define GRIZZLY_ENGINE_QUERY_PARTITION_RULES_GROUP_PRIV_H
 
-#include "common/feed/table.h"
 #include "common/sql/outline.h"
 #include "engine/query/partition_rules/group.h"
 
