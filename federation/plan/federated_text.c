@@ -132,7 +132,7 @@ static enum query_code federated_ref_create(struct federated_ref *ref, const str
 
 /* ---- written again */
 
-void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref)
+static void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref)
 {
 	if (ref->has_alias || ref->is_operand)
 		return;

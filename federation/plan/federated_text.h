@@ -44,8 +44,6 @@ typedef void (*federated_ref_put_fn)(void *arg, struct buf *out, const struct fe
 void federated_ref_put_shipped(void *arg, struct buf *out, const struct federated_ref *ref);
 /* For a statement that runs here: "host:port@table", with AS "table" unless an alias follows. */
 void federated_ref_put_local(void *arg, struct buf *out, const struct federated_ref *ref);
-/* Appends that AS alone. */
-void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref);
 /* "host:port@table" as a person wrote it, for messages; cut when too long. */
 void federated_ref_name(char *out, size_t size, const struct federated_ref *ref);
 

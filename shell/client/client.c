@@ -218,8 +218,8 @@ static void put_as_of(struct buf *body, const char *as_of)
 	buf_put_u8(body, ',');
 }
 
-enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
-			       const struct result_sink *sink, struct query_error *error)
+static enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
+				      const struct result_sink *sink, struct query_error *error)
 {
 	struct buf body = {0};
 	struct call call = {.path = "/query", .body = &body, .once = repeat == REPEAT_NEVER, .resume.receiver = *sink};

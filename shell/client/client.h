@@ -55,10 +55,8 @@ enum repeat {
 	REPEAT_NEVER,
 };
 
-/* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`. */
-enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
-			       const struct result_sink *sink, struct query_error *error);
-/* The same, but a write that was undone because its results are too large to be recorded is sent again without an id. */
+/* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`.
+ * A write that was undone because its results are too large to be recorded is sent again without an id. */
 enum shell_status client_query_large(struct client *c, const struct buf *members, enum repeat repeat,
 				     const struct result_sink *sink, struct query_error *error);
 /* The same for SQL text without parameters. It chooses how to repeat the statement. */

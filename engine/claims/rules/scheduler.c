@@ -102,7 +102,8 @@ static void drop_request(struct scheduler *s, struct claim_owner *o)
 	o->request = (struct claim_request){0};
 }
 
-void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure)
+/* Drops the owner's request, and ends its wait if it has one. */
+static void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure)
 {
 	end_wait(s, o);
 	drop_request(s, o);

@@ -30,8 +30,6 @@ struct scheduler {
 void scheduler_uncheck(struct scheduler *s, struct claim_owner *waiter);
 void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o);
 void scheduler_check_all(struct scheduler *s);
-/* Drops the owner's request, and ends its wait if it has one. */
-void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure);
 
 /* ---- commit_order.c */
 
