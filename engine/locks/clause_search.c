@@ -6,7 +6,6 @@
 
 #include "common/base/known_texts.h"
 #include "engine/claims/finder/row_values.h"
-#include "engine/locks/key_literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/double_quotes.h"
 #include "engine/query/repeatable.h"

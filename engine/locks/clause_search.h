@@ -30,4 +30,8 @@ enum execution_end clause_search_run_once(struct clause_search *s);
 void clause_search_put_picks(struct buf *out, const struct clause_search *s);
 void clause_search_fini(struct clause_search *s);
 
+/* Appends a literal that finds the value's row again. A text must still have the encoding of db. *read_real is NULL
+ * until a REAL needs it, and the caller finalizes it. out->failed reports any error. */
+void key_literal_put(struct buf *out, sqlite3_value *value, sqlite3 *db, sqlite3_stmt **read_real);
+
 #endif

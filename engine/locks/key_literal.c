@@ -1,5 +1,5 @@
-/* key_literal.c - see key_literal.h. */
-#include "engine/locks/key_literal.h"
+/* key_literal.c - see clause_search.h: writes a stored value as an SQL literal that finds its row again. */
+#include "engine/locks/clause_search.h"
 
 #include "common/api/sql_value.h"
 #include "common/api/typed_value.h"

@@ -1,6 +1,4 @@
-/*
- * status_hosts.h - the hosts in `status --json`, and warnings about them in whole sentences. Loop thread.
- */
+/* status_hosts.h - the hosts in `status --json`, and warnings about them in whole sentences. Loop thread. */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_STATUS_HOSTS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_STATUS_HOSTS_H
 
@@ -18,5 +16,8 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 /* Appends a warning if the death of a single host would leave no majority of the voters, and what helps. Nothing while
  * the members name no hosts. Pure. */
 void status_hosts_put_risk(struct buf *out, const struct members *m);
+
+/* Adds "setup", the result of setup_compare(), unless that is empty. Call it after status_hosts_add(). */
+void status_setup_add(struct json *status, struct json *warning_codes, const struct supervisor_env *env);
 
 #endif

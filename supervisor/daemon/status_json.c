@@ -23,7 +23,6 @@
 #include "supervisor/datadir/salvage_list.h"
 #include "supervisor/daemon/placement_io.h"
 #include "supervisor/daemon/status_hosts.h"
-#include "supervisor/daemon/status_setup.h"
 #include "supervisor/net/peers.h"
 
 static void add_number(struct json *to, const char *key, uint64_t v)

@@ -1,5 +1,5 @@
-/* script.c - see script.h. */
-#include "engine/query/statistics/script.h"
+/* script.c - see statistics.h: writes statistics as SQL, with which another database gets the same plans. */
+#include "engine/query/statistics/statistics.h"
 
 #include "common/sql/literal.h"
 #include "engine/query/statistics/statistics_priv.h"

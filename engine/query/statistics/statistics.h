@@ -15,8 +15,8 @@
 #define GRIZZLY_ENGINE_QUERY_STATISTICS_STATISTICS_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
-#include <stdint.h>
+
+#include "common/base/buf.h"
 
 enum statistics_run {
 	STATISTICS_AUTOMATIC, /* all tables, once one is large and has an index */
@@ -43,5 +43,9 @@ int statistics_remove_automatic(sqlite3 *db); /* only if they were found */
 int statistics_are_hidden(sqlite3 *db, bool *are_hidden);
 int statistics_hide_versions(sqlite3 *db, int64_t count); /* after statistics_gather() */
 int statistics_hidden_versions(sqlite3 *db, int64_t *count);
+
+/* Appends statements that replace all statistics by those of the tables whose names the SELECT returns. They also store
+ * who has gathered them. Nothing if these tables have none. */
+int statistics_put_script(sqlite3 *db, const char *select, struct buf *out);
 
 #endif

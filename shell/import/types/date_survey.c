@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "shell/import/types/iso_time.h"
+#include "shell/import/types/dates.h"
 
 #define WORDS_LEAD 64 /* with so many more words than dates or times, the search ends */
 #define YEAR_MIN   1000

@@ -1,11 +1,12 @@
-/* dates.h - turns dates of a known form into ISO 8601. Pure; ignores time zone and locale. */
+/* dates.h - recognises ISO 8601, and turns dates of a known form into it. Pure; ignores time zone and locale. */
 #ifndef GRIZZLY_SHELL_IMPORT_TYPES_DATES_H
 #define GRIZZLY_SHELL_IMPORT_TYPES_DATES_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#define DATE_SIZE 64
+#define DATE_SIZE   64
+#define ISO_DAY_LEN 10
 
 enum date_form {
 	DATE_NONE,
@@ -32,5 +33,10 @@ const char *date_form_name(enum date_form form);
 bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form);
 /* The same, but it also accepts what date_simplify() does, and short years if the format allows them. */
 bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date_format format);
+
+/* "17:05", with optional seconds, fraction and offset. */
+bool iso_is_time(const char *text, size_t len);
+/* "2024-01-31", perhaps with a blank or a T and such a time. */
+bool iso_is_date(const char *text, size_t len);
 
 #endif

@@ -1,5 +1,5 @@
-/* iso_time.c - see iso_time.h. */
-#include "shell/import/types/iso_time.h"
+/* iso_time.c - see dates.h: recognises the dates and times that SQLite reads. Pure. */
+#include "shell/import/types/dates.h"
 
 struct cursor {
 	const char *p, *end;
