@@ -1,5 +1,5 @@
-/* certificates.c - see certificates.h. */
-#include "supervisor/setup/certificates.h"
+/* certificates.c - see files.h: the part of a setup report that is about the host's certificate and its CAs. */
+#include "supervisor/setup/files.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

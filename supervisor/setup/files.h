@@ -40,4 +40,17 @@ void setup_files_fini(struct setup_files *f);
 /* A number that changes with the file's contents, owner or mode. */
 int64_t setup_file_stamp(const char *path);
 
+/* The names and addresses that the host's certificates have had: its own ones, and with a prefix all alternative names.
+ * Clients may use a load balancer's name, so only the loss of an own one is critical. */
+#define SETUP_NAMES_PATH "run/certificate.names"
+
+/* Reads the files of "tls", which have passed tls_check(), and updates SETUP_NAMES_PATH. */
+void setup_describe_certificates(struct json *report, const struct cluster_config *config, const char *host,
+				 bool has_other_hosts);
+
+#define TOKEN_EXPIRY_NAMED_MAX 10 /* Reports travel with the hosts' heartbeats, so further tokens are only counted. */
+
+/* Adds the faults of tokens that expire soon. Returns the time at which they change by themselves, or 0. Pure. */
+uint64_t token_expiry_add_faults(struct json *faults, const struct token_file *file, uint64_t now_us);
+
 #endif

@@ -1,5 +1,5 @@
-/* token_expiry.c - see token_expiry.h. */
-#include "supervisor/setup/token_expiry.h"
+/* token_expiry.c - see files.h: decides which tokens a setup report announces as expiring. Pure. */
+#include "supervisor/setup/files.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "supervisor/setup/certificates.h"
 #include "supervisor/setup/files.h"
 #include "tests/unit/unit.h"
 

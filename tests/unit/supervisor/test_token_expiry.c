@@ -1,5 +1,5 @@
 /* test_token_expiry.c - when and how a token's end is announced. */
-#include "supervisor/setup/token_expiry.h"
+#include "supervisor/setup/files.h"
 
 #include <stdio.h>
 
