@@ -289,7 +289,7 @@ void sql_form_with(struct sql_form *form, const char *sql, size_t len, struct sq
 
 	assert(p.size == 0 || (p.size >= LIST_SHARE && p.size <= SQL_FORM_SIZE));
 	if (options.keeps_quoted_names && memchr(sql, '\'', len) != NULL) {
-		walk.outer = (struct buf){0};
+		walk = (struct table_walk){0};
 		p.walk = &walk;
 	}
 	run_pass(&p, l);
