@@ -92,7 +92,7 @@ struct from_item {
 	bool has_arguments;
 };
 
-struct from_item sql_take_from_item(struct sql_lexer *from); /* with its alias */
+struct from_item sql_take_from_item(struct sql_lexer *from);                  /* with its alias */
 bool sql_from_has_alias(struct sql_lexer from, const struct sql_token *name); /* outside parentheses */
 
 /* ---- what follows a table's name, in this order */

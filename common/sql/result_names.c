@@ -8,7 +8,7 @@
 #include "common/sql/lock_clause.h"
 #include "common/sql/outline.h"
 
-#define DEPTH_MAX 8 /* of subqueries in result columns; each level repeats the text of those below */
+#define DEPTH_MAX  8  /* of subqueries in result columns; each level repeats the text of those below */
 #define PASSES_MAX 32 /* over the text in search of names in ORDER BY; nested and compound SELECTs repeat that */
 
 struct naming {
@@ -17,7 +17,7 @@ struct naming {
 	struct sql_lexer plain; /* the same with spaces in place of its clauses */
 	size_t copied;          /* bytes of the statement */
 	sql_column_test *needs_name;
-	const char *keywords; /* that begin the lists of columns */
+	const char *keywords;   /* that begin the lists of columns */
 	ptrdiff_t search_bytes; /* that those searches may still read */
 };
 
