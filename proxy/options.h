@@ -25,7 +25,7 @@ struct host_urls {
 
 struct proxy_options {
 	struct host_urls urls;
-	struct client_tls tls;        /* borrows the arguments */
+	struct client_tls tls; /* borrows the arguments */
 	char listen_host[REMOTE_ADDRESS_MAX];
 	unsigned listen_port;
 	bool is_insecure;

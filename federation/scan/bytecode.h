@@ -34,9 +34,9 @@ struct instruction {
 };
 
 struct bytecode {
-	const struct statement *statement;       /* has the names of the parameters; borrowed */
-	struct binder binder;                    /* has their values */
-	struct instruction *all;                 /* for free() */
+	const struct statement *statement; /* has the names of the parameters; borrowed */
+	struct binder binder;              /* has their values */
+	struct instruction *all;           /* for free() */
 	size_t count, room;
 };
 

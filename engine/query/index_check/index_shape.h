@@ -30,9 +30,9 @@ struct index_shape {
 	char *condition;  /* 1 if the row has an entry, and else 0 */
 	int64_t root_page;
 	bool is_partial, is_unique;
-	bool has_expression;    /* as a key or as its condition */
-	bool is_automatic;      /* it belongs to a constraint */
-	bool has_equal_values;  /* different values of a key may compare as equal, such as 'a' and 'A', or 1 and 1.0 */
+	bool has_expression;   /* as a key or as its condition */
+	bool is_automatic;     /* it belongs to a constraint */
+	bool has_equal_values; /* different values of a key may compare as equal, such as 'a' and 'A', or 1 and 1.0 */
 };
 
 /* In a transaction. Returns SQLite's result code, and SQLITE_NOTFOUND if there is no such index. Call
