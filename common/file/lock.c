@@ -15,7 +15,8 @@ enum db_err file_lock(int *fd, const char *path, int flags, int operation, struc
 	if (TEMP_FAILURE_RETRY(flock(*fd, operation)) != 0)
 		err = errno == EWOULDBLOCK ? errmsg_set(em, DB_BUSY, "\"%s\" is in use", path)
 					   : errmsg_errno(em, errno, "cannot lock \"%s\"", path);
-	else if (fstat(*fd, &locked) != 0 || ((flags & O_NOFOLLOW) != 0 ? lstat : stat)(path, &named) != 0 ||
+	else if (fstat(*fd, &locked) != 0 ||
+		 fstatat(AT_FDCWD, path, &named, (flags & O_NOFOLLOW) != 0 ? AT_SYMLINK_NOFOLLOW : 0) != 0 ||
 		 locked.st_dev != named.st_dev || locked.st_ino != named.st_ino)
 		err = errmsg_set(em, DB_BUSY, "\"%s\" was removed or replaced", path);
 	else

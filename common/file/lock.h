@@ -3,6 +3,7 @@
 #define GRIZZLY_COMMON_FILE_LOCK_H
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <sys/file.h>
 
 #include "common/base/err.h"
