@@ -31,6 +31,8 @@ static bool passes(const char *probe)
 	bool is_right = false;
 	int rc = sqlite3_open(":memory:", &db);
 
+	if (rc == SQLITE_OK) /* A full temporary directory is no fault of SQLite. */
+		rc = sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_exec(db, probe, note_row, &is_right, NULL);
 	sqlite3_close(db);
