@@ -7,7 +7,7 @@
 
 #include "common/base/clock.h"
 #include "gateway/hrana/lost_locks.h"
-#include "partition/entry_points.h"
+#include "gateway/destinations.h"
 
 #define BUCKETS 256
 

@@ -7,7 +7,7 @@
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "engine/query/partition_rules/group.h"
-#include "partition/entry_points.h"
+#include "gateway/destinations.h"
 
 #define CUTS_MAX 10000
 
