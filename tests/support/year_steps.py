@@ -62,25 +62,32 @@ def renew_certificates(site, victim, mistake):
         site.wait(lambda: served_certificate(host) == renewed, host.name + " to serve the new certificate")
 
 
+def revoke_token(site, host, name):
+    """The command fails if a firewall keeps it from asking a node, but the revocation stands."""
+    revoke = site.command("operate/security.md", "Tokens", "token revoke shop")
+    done = try_on(host, edited(revoke, "revoke shop", "revoke " + name))
+    is_unconfirmed = done.returncode == 1 and "the revocation is stored" in done.stderr
+    assert done.returncode == 0 or is_unconfirmed and any(m.kind == "ports" for m in site.mistakes), done.stderr
+
+
 @step()
 def rotate_application_token(site, host, _):
-    add, listing, revoke = (site.command("operate/security.md", "Tokens", "token " + words)
-                            for words in ("add shop", "list", "revoke shop"))
+    add, listing = (site.command("operate/security.md", "Tokens", "token " + words) for words in ("add shop", "list"))
     (old_name,) = re.findall(r"(?m)^shop\S*", type_on(host, listing))
     type_on(host, edited(add, "add shop", "add shop-%d" % len(site.former_tokens)))
     site.replace_token("shop", (home(host) / "shop.token").read_text().strip())
     site.application.deploy()
-    type_on(host, edited(revoke, "revoke shop", "revoke " + old_name))
+    revoke_token(site, host, old_name)
 
 
 @step("expires_soon")
 def add_dashboard_token(site, host, mistake):
-    add, revoke = (site.command("operate/security.md", "Tokens", words) for words in ("add grafana", "revoke shop"))
+    add = site.command("operate/security.md", "Tokens", "add grafana")
     name = "grafana-%d-" % next(site.serial_numbers)
     type_on(host, edited(edited(add, "add grafana", "add " + name), "90d", "1m" if mistake else "90d"))
     if mistake:
         leave(site, "expiring token", host, ("token_expiring", ""), culprit=name, is_harmful=False,
-              mend=lambda: type_on(host, edited(revoke, "revoke shop", "revoke " + name)))
+              mend=lambda: revoke_token(site, host, name))
 
 
 @step("wrong_owner", "token_file_skipped", "installed_too_early")
