@@ -19,7 +19,7 @@ static uint32_t pages_added(uint32_t low, uint32_t high)
 	return high - low - (low < LOCK_BYTE_PGNO && LOCK_BYTE_PGNO <= high);
 }
 
-/* What a record must fulfil beside its own checksum to be put on a database of size_pages. */
+/* Checks that a record can be applied to a database of size_pages. It does not verify the record's own checksum. */
 static enum db_err check_record(const struct wal_record *r, uint32_t size_pages, struct errmsg *em)
 {
 	uint32_t i, added = 0, pgno;
