@@ -107,6 +107,15 @@ def few_keys_fetch_few_rows(ctx):
 
 
 @scenario(start=False)
+def the_statistics_of_a_partial_index_do_not_shrink_its_table(ctx):
+    with pair(ctx) as p:
+        p.change(p.far, "CREATE INDEX account_first ON account(code) WHERE id < 4; ANALYZE")
+        sql = "SELECT name FROM few JOIN R@account USING (id) WHERE state = 1"
+        assert p.ask("EXPLAIN FEDERATED " + sql)["rows"][0][-1] == 20000
+        assert p.cost(sql)["rows"] == 3
+
+
+@scenario(start=False)
 def the_remote_does_not_compare_each_row_with_each_key(ctx):
     with pair(ctx) as p:
         p.change(p.far, """
