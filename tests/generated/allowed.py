@@ -8,6 +8,7 @@ from generated.schema import GROUP, PARTITIONED, REFERENCE, REMOTE_GROUP
 
 GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
 INVALID_COLUMN = "generated column|no such column|has no column named|duplicate column name"
+FOREIGN_TABLE_ERROR = "may name tables of that node only"
 RANDOM_LOOKUP = re.compile(r"= (iif\()?random\(")
 RANDOM_ERROR, COLLATION_ERROR = NOT_PLAIN_ERRORS = "AS MATERIALIZED", "cannot take the collation"
 GROUP_PLACES = {PARTITIONED, REMOTE_GROUP}
@@ -44,7 +45,7 @@ def refusal(case, script, statements, error):
         # federation.md
         "a remote write in a transaction": ("changed in an open transaction", script.form == TRANSACTION and
                                             written_places & REMOTE_PLACES),
-        "a remote write that reads another cluster": ("may name tables of that node only", len(places) > 1 and
+        "a remote write that reads another cluster": (FOREIGN_TABLE_ERROR, len(places) > 1 and
                                                       written_places & REMOTE_PLACES),
         # federation-rules.md
         "a lookup by a random value": (RANDOM_ERROR, is_distant and RANDOM_LOOKUP.search(text)),
@@ -86,6 +87,9 @@ def ends_transaction(statement, outcome):
 def is_listed_difference(difference, script, statement, expected, actual):
     if difference == "error" and script.form == REQUEST and re.search(INVALID_COLUMN, actual.error or ""):
         return expected.error and script.statements[1:]  # A group prepares all statements before it runs the first.
+    if difference == "error" and FOREIGN_TABLE_ERROR in (actual.error or ""):
+        # The name of an invalid CTE is that of a local table.
+        return "syntax error" in (expected.error or "") and "WITH" in statement.template
     if difference == "error":  # The check of rights comes first, and refuses what it cannot read.
         return expected.error and script.has_role and "rights cannot be checked" in (actual.error or "")
     return False
