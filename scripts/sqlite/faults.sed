@@ -99,3 +99,8 @@ s/^\( *"FROM %Q.%Q WHERE (%.\*s) IS \)NOT TRUE",$/\1FALSE",/
 #probe PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, 'g ANY', 'g INT');
 #probe PRAGMA writable_schema = RESET; SELECT g = 1.5 FROM t
 s/^   && (pTab->tabFlags & TF_Strict)!=0$/& \&\& pParse->iSelfTab<0/
+
+# In a join of one table with three others, a scan of those is priced above the dearest scan of the first. So no cost
+# of a remote table can make SQLite begin with a small local one. computeMxChoice() must leave virtual tables out. The
+# rows are right either way, so this has no probe.
+s/^\( *if( nDep<=2\) ){$/\1 || IsVirtual(pFactTab->pSTab) ){/

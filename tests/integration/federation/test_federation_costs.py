@@ -101,6 +101,9 @@ def few_keys_fetch_few_rows(ctx):
                           (many + "a.code GLOB '0001?'", 10)):
             cost = p.cost(sql)
             assert (cost["rows"], cost["requests"]) == (rows, 1) and cost["sent"] < 600, sql
+        star = ("SELECT name FROM R@account r JOIN few a ON a.id = r.id JOIN few b ON b.id = r.id + 2 "
+                "JOIN few c ON c.id = r.state + 4 ORDER BY c.t")
+        assert p.cost(star)["rows"] == 3
         for table in "account", "named":  # There are too many keys, so none is sent.
             cost = p.cost("SELECT count(name) FROM many m JOIN R@%s a ON a.id = m.account" % table)
             assert (cost["rows"], cost["requests"]) == (20000, 1) and cost["sent"] < 600, table
