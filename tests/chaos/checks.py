@@ -56,9 +56,11 @@ def check_errors(ops):
 
 
 def check_conflicts(ops):
-    """On one cluster, only deferred and parallel transactions may fail with a conflict. Any may find a lock taken."""
+    """On one cluster, only deferred and parallel transactions may fail with a conflict. Any may find a lock taken; that
+    error has no reason if BEGIN came with further statements."""
     return ["%s failed with a conflict: %r" % (op.mode, op) for op in ops if op.result.get("err") == "SQLITE_BUSY"
-            and op.result.get("reason") != "locked" and op.mode not in ("BEGIN", "BEGIN DEFERRED", "BEGIN CONCURRENT")
+            and op.result.get("reason") != "locked" and "has the write lock" not in op.result.get("message", "")
+            and op.mode not in ("BEGIN", "BEGIN DEFERRED", "BEGIN CONCURRENT")
             and (op.url, op.mode) != ("/parallel", "BEGIN IMMEDIATE")]
 
 

@@ -231,6 +231,12 @@ class Serial(unittest.TestCase):
             made = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY", reason=reason)
             self.assertEqual(count, len(checks.check_conflicts(made.ops)))
 
+    def test_a_wait_for_the_write_lock_is_no_conflict(self):
+        for cause, count in ("has the write lock", 0), ("has changed what this one has read", 1):
+            made = Made().add(0, "transaction", "fail", mode="BEGIN IMMEDIATE", err="SQLITE_BUSY",
+                              message="database is locked: another transaction " + cause)
+            self.assertEqual(count, len(checks.check_conflicts(made.ops)))
+
     def test_the_parallel_url_excuses_conflicts_of_immediate_only(self):
         for mode, count in ("BEGIN IMMEDIATE", 0), ("BEGIN EXCLUSIVE", 1), ("BEGIN READONLY", 1):
             op, = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY").ops
