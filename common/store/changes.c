@@ -177,6 +177,8 @@ void change_index(struct store *s, struct change *c, const struct wal_record *r)
 	pthread_mutex_lock(&s->lock);
 	assert(c->after.pos.lsn == s->applied.pos.lsn + 1);
 	record_clock_note(&s->clock, s->applied.time_us, c->after.time_us, clock_mono_us());
+	if (r->type == WAL_PAGES)
+		s->changed_us = r->time_us;
 	s->log_bytes += WAL_RECORD_HEADER_SIZE + r->payload_len;
 	s->page_bytes += wal_record_size(c->version_count);
 	c->log_bytes_end = s->log_bytes;

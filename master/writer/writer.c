@@ -426,6 +426,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	w->sealed_lsn = options->first_lsn;
 	claim_note_change(&w->changes, NULL, store_tip_lsn(options->store));
 	w->feed.is_current = options->feed == NULL;
+	w->txn.written_us = MIN(store_changed_us(options->store), clock_wall_us()); /* The hosts' clocks differ. */
 	w->txn.lock.wanted_max_us = options->lock_wanted_max_ms * 1000;
 	STAILQ_INIT(&w->batches);
 	work_pulse_init(&w->pulse);

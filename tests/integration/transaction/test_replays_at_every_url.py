@@ -72,6 +72,23 @@ def a_key_commits_once(ctx, is_group):
     assert ids(c) == list(range(1, len(sent) + 1))
 
 
+@scenario()
+def a_replay_keeps_its_time_unless_the_old_master_has_committed_a_later_one(c):
+    c.ok("CREATE TABLE t" + COLUMNS)
+    sqls = "BEGIN IMMEDIATE", "SELECT julianday('now')"
+    s = connect(c, "")
+    results, values = record(s, sqls)
+    (first,), = results[1][0]
+    for later_commits in 0, 0, 1:  # The first record of a term is no commit.
+        s.run("ROLLBACK")
+        c.wait(lambda: c.query("SELECT julianday('now')").value > first, 10, "a later time")
+        later = [c.query("INSERT INTO t(n) VALUES (1) RETURNING at").value for _ in range(later_commits)]
+        assert c.command("switchover").returncode == 0
+        s = connect(c, "")
+        (replayed,), = record(s, sqls, values)[0][1][0]
+        assert replayed >= later[0] if later else replayed == first
+
+
 @scenario(replicas=0)
 def a_revoked_commit_releases_the_write_lock(c):
     c.ok("CREATE TABLE t" + COLUMNS)
