@@ -16,7 +16,7 @@ OUTCOMES = {"ok": "acknowledged", "fail": "failed", "info": "unknown"}
 # A conflict or a fault explains these. Any other error means that a client's idiom does not work.
 EXPECTED_ERROR = re.compile("SQLITE_BUSY|database is locked|STREAM_EXPIRED|TransactionLost|TIMEOUT|NO_QUORUM|NO_MASTER|"
                             r"STREAM_NOT_FOUND|UNIQUE constraint failed: tag|partition \d+ is not available|"
-                            "SQLSTATE 40001")
+                            r"partition \d+ did not answer|SQLSTATE 40001")
 
 # The fault is aimed at the holders of the trials in `aimed`. Those in `others` run before, during and after it.
 Round = collections.namedtuple("Round", "number fault aimed others")
