@@ -160,7 +160,7 @@ class Ports:
 
     def __init__(self, replicas):
         mine = "-%d" % os.getuid() if os.getuid() != 0 else ""  # nobody can lock another user's files
-        lock_dir = os.path.join(os.environ.get("TMPDIR", "/tmp"), "grizzly-test-ports" + mine)
+        lock_dir = "/tmp/grizzly-test-ports" + mine  # Runners with another TMPDIR share the ports too.
         os.makedirs(lock_dir, exist_ok=True)
         start = (os.getpid() * 7) % ((PORT_LAST - PORT_FIRST) // PORT_STEP)
         bases = list(range(PORT_FIRST, PORT_LAST, PORT_STEP))
