@@ -95,7 +95,12 @@ def only_a_request_that_could_commit_has_an_unknown_outcome(c):
              (["BEGIN CONCURRENT", "SAVEPOINT x", INSERT], "RELEASE x", "STREAM_EXPIRED"),
              (["BEGIN CONCURRENT", INSERT], "COMMIT", "REMOTE_ERROR"), (["SELECT 1"], INSERT, "REMOTE_ERROR"),
              (["SAVEPOINT x", INSERT], "RELEASE x", "REMOTE_ERROR")]
-    streams = [open_stream(c, node).run(*before) for before, _, _ in cases]
+    streams = [open_stream(c, node) for _ in cases]
+    for s, (before, _, _) in zip(streams, cases):
+        # The write lock waits for the parallel transactions for half of its time limit, and no stream may expire.
+        s.headers["Grizzly-Timeout-Ms"] = "10000"
+        s.run(*before)
+        del s.headers["Grizzly-Timeout-Ms"]
     c.freeze(master)
     with ThreadPoolExecutor(len(cases)) as pool:
         sent = [pool.submit(s.pipeline, execute(sql)) for s, (_, sql, _) in zip(streams, cases)]
