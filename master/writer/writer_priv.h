@@ -57,7 +57,7 @@ struct writer_txn {
 	bool is_hurried;
 
 	/* Writer thread only. */
-	uint64_t written_us; /* the wall clock when a client's write was last sealed, also by an earlier master */
+	uint64_t written_us; /* the wall clock when a client's write was last sealed; at first, any write */
 	uint64_t locked_lsn; /* the lock is not granted until this record is committed; see finish() */
 	/* Of the holder's row locks, once its client may replay them. */
 	struct lock_receipt receipt;
