@@ -3,12 +3,14 @@
 
 #include <assert.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
-#define STALL_MS_MAX 300000 /* for which a client may read nothing of its response */
+#define STALL_MS_MAX  300000 /* for which a client may read nothing of its response */
+#define SHELL_WAIT_MS 4000   /* for a host, even without retries: a probe may be lost, or meet a drain */
 
 static bool is_among(const char *name, const char *const *names)
 {
@@ -135,6 +137,7 @@ bool job_retry(struct job *job, const struct failure *f, uint64_t failed_since_m
 static void expire_if_due(struct job *job, uint64_t now_ms)
 {
 	struct proxy *p = job->proxy;
+	const uint64_t wait_ms = MAX(p->options->retry_ms, p->options->shells_secret != NULL ? SHELL_WAIT_MS : 0);
 	struct failure failure;
 	char why[ERRMSG_TEXT_MAX];
 
@@ -142,7 +145,7 @@ static void expire_if_due(struct job *job, uint64_t now_ms)
 		return;
 	retries_begin(&job->retries, now_ms);
 	if (!hosts_are_down(&p->hosts) ||
-	    !(retries_are_over(&job->retries, p->options->retry_ms, now_ms) || hosts_are_mismatched(&p->hosts)))
+	    !(retries_are_over(&job->retries, wait_ms, now_ms) || hosts_are_mismatched(&p->hosts)))
 		return;
 	probes_explain(p, why);
 	failure_set(&failure, FAILURE_UNSENT, why);

@@ -48,7 +48,7 @@ def a_host_that_drains_takes_writes(c):
     draining = response(503, b'{"status":"error","code":"NO_MASTER","message":"draining","role":"master","term":1}')
     proxy = start(c)
     proxy.handle = lambda request: draining if b"/ready " in request.head else request.forward()
-    shell(c, proxy.url, ADD % 1, options=["--retry-for", "5"])
+    shell(c, proxy.url, ADD % 1, options=["--retry-for", "0"])
     assert balance(c) == 1
 
 
